@@ -76,8 +76,9 @@ export class ClientCore {
     this.binding = binding;
     this.#dialer = dialer;
     this.#awaited = deps.awaited ?? (() => {});
-    this.session = new Session(settings, { link, clock, targets, rng });
-    this.requests = new Requests({ link, clock, targets, rng });
+    const parts = { link, clock, targets, rng };
+    this.session = new Session(settings, parts, () => this.requests.writesSettled());
+    this.requests = new Requests(parts, this.session);
     this.follows = new Follows({ link, clock, rng });
     const { session, requests } = this;
     this.watches = new Watches({ link, clock, rng, session, requests });

@@ -280,4 +280,19 @@ test('an abort ends a watch with its reason, close fails it with DISCONNECTED', 
   assert.is((await closed).code, 'DISCONNECTED');
 });
 
+test('a client that begins a watch in every turn still writes', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.put('a', '1'));
+  let turnsLeft = 200;
+  const begin = (): void => {
+    client.watch({ key: 'a' });
+    turnsLeft -= 1;
+    if (turnsLeft > 0) clock.afterTurn(begin);
+  };
+  begin();
+  await clock.until(client.put('a', '2'));
+  assert.ok(turnsLeft > 170, `the write took ${200 - turnsLeft} turns`);
+});
+
 test.run();

@@ -52,4 +52,22 @@ export const readerMutants: readonly Mutant[] = [
     killer: { file: 'replica/record-reader.test.ts', test: 'an answer is complete unless' },
     why: 'a reader believes that it has all it asked for',
   },
+  {
+    name: 'read-ignores-writes-in-doubt',
+    traps: [],
+    file: 'src/client/link/requests.ts',
+    from: 'isFresh ? this.#writes.doubt : null',
+    to: 'null',
+    killer: { file: 'client/session-property.test.ts', test: 'after a read that missed it' },
+    why: 'a program reads after a time-out, misses its write and repeats it, and both take effect',
+  },
+  {
+    name: 'aborted-write-not-in-doubt',
+    traps: [],
+    file: 'src/client/link/backlog.ts',
+    from: 'this.#owner.doubted(command);',
+    to: '',
+    killer: { file: 'client/session-property.test.ts', test: 'after a read that missed it' },
+    why: 'a program reads after an abort, misses its write and repeats it, and both take effect',
+  },
 ];

@@ -33,6 +33,7 @@ export class Backlog {
   readonly #commands = new Queue<SessionCommand>();
   #bytes = 0;
   #callers = 0;
+  #added = 0;
   /** No caller has an earlier deadline. */
   #earliestDeadlineMillis = Number.POSITIVE_INFINITY;
 
@@ -47,6 +48,11 @@ export class Backlog {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The `position` of the next new command. */
+  get nextPosition(): number {
+    return this.#added;
   }
 
   /** Queues a write. @returns false if it was refused; the caller has the error then. */
@@ -71,7 +77,8 @@ export class Backlog {
       command.bytes += bytes;
       command.waiters.push(waiter);
     } else {
-      command = new SessionCommand(this.#owner, work, waiter, { bytes, deadlineMillis });
+      const position = this.#added++;
+      command = new SessionCommand(this.#owner, work, waiter, { bytes, deadlineMillis, position });
       this.#commands.push(command);
       if (deadlineMillis < this.#earliestDeadlineMillis) {
         this.#earliestDeadlineMillis = deadlineMillis;
@@ -99,13 +106,13 @@ export class Backlog {
     for (const command of others) this.#commands.push(command);
   }
 
-  /** Removes and returns the first command. */
-  shift(): SessionCommand | undefined {
-    const command = this.#commands.shift();
-    if (command) {
-      this.#bytes -= command.bytes;
-      this.#callers -= command.waiters.length;
-    }
+  /** Removes and returns the first command, if its position is below `end`. */
+  shift(end: number): SessionCommand | undefined {
+    const command = this.#commands.at(0);
+    if (command === undefined || command.position >= end) return undefined;
+    this.#commands.shift();
+    this.#bytes -= command.bytes;
+    this.#callers -= command.waiters.length;
     return command;
   }
 
@@ -152,23 +159,18 @@ export class Backlog {
       const place = command.waiters.indexOf(waiter);
       if (place < 0) return;
       if (command.sequence === 0) this.#takeOut(command, place);
-      else command.waiters[place] = { ...waiter, resolve: () => {}, reject: () => {}, watch: null };
+      else {
+        command.waiters[place] = nobody;
+        this.#owner.doubted(command);
+      }
       waiter.reject(abortReason(signal));
     });
   }
 
   #takeOut(command: SessionCommand, place: number): void {
-    const { group } = command;
     this.#callers -= 1;
-    command.waiters.splice(place, 1);
-    if (group !== null) {
-      const [record] = group.records.splice(place, 1);
-      const bytes = record?.length ?? 0;
-      command.bytes -= bytes;
-      this.#bytes -= bytes;
-      if (group.records.length > 0) return;
-    } else this.#bytes -= command.bytes;
-    this.#commands.filter((other) => other !== command);
+    this.#bytes -= command.remove(place);
+    if (command.waiters.length === 0) this.#commands.filter((other) => other !== command);
   }
 }
 
@@ -181,6 +183,9 @@ export interface Waiter {
   readonly reject: (error: unknown) => void;
   watch: AbortWatch | null;
 }
+
+/** Takes the place of a caller that aborted a write after it was sent. */
+const nobody: Waiter = { resolve: () => {}, reject: () => {}, watch: null };
 
 /** A record that may share a command with other appends of its turn. */
 export interface SharedRecord {
@@ -202,12 +207,16 @@ interface Group {
 /** The session, which handles the replies to commands. */
 export interface CommandOwner {
   replied(command: SessionCommand, reply: ClientReply, id: number): void;
+  /** A caller has given up on a command that was sent. */
+  doubted(command: SessionCommand): void;
 }
 
 /** A command and its callers. */
 export class SessionCommand implements Receiver {
   readonly manner = 'request';
   readonly deadlineMillis: number;
+  /** How many commands the client has queued before it. */
+  readonly position: number;
   /** Null: no other append may join. Otherwise `waiters` has one item for each of its records. */
   readonly group: Group | null;
   bytes: number;
@@ -231,13 +240,19 @@ export class SessionCommand implements Receiver {
   outcome: Reply | null = null;
   /** It has left the session, and further replies are ignored. */
   isGone = false;
+  /** A caller has given up on it, and it may still take effect. */
+  isInDoubt = false;
   readonly #owner: CommandOwner;
 
   constructor(
     owner: CommandOwner,
     work: Work,
     waiter: Waiter,
-    { bytes, deadlineMillis }: { readonly bytes: number; readonly deadlineMillis: number },
+    {
+      bytes,
+      deadlineMillis,
+      position,
+    }: Pick<SessionCommand, 'bytes' | 'deadlineMillis' | 'position'>,
   ) {
     const isCommand = work instanceof Uint8Array;
     this.#owner = owner;
@@ -246,6 +261,7 @@ export class SessionCommand implements Receiver {
     this.waiters = [waiter];
     this.bytes = bytes;
     this.deadlineMillis = deadlineMillis;
+    this.position = position;
   }
 
   replied(reply: ClientReply, id: number): void {
@@ -259,12 +275,22 @@ export class SessionCommand implements Receiver {
       this.encoded = encodeCommand({ op: 'append', tag, ...this.group });
   }
 
-  /** It was certainly not executed, and never will be: resets it as if it had not been sent. */
+  /** It was certainly not executed, and never will be: resets it as if it had not been sent,
+   * without the writes that were aborted. */
   takeBack(): void {
     this.sequence = 0;
     this.copies = 0;
     this.id = 0;
     if (this.group !== null) this.encoded = null;
+    while (this.waiters.includes(nobody)) this.remove(this.waiters.indexOf(nobody));
+  }
+
+  /** Removes a caller and its write from an unsent command. @returns the bytes of that write. */
+  remove(place: number): number {
+    this.waiters.splice(place, 1);
+    const bytes = this.group?.records.splice(place, 1)[0]?.length ?? this.bytes;
+    this.bytes -= bytes;
+    return bytes;
   }
 
   /** Passes the outcome to all callers that still wait. */

@@ -2,6 +2,9 @@
  * Requests outside sessions: reads, status, administration. Repeating them is harmless, so each is
  * sent again, here and elsewhere, until it is answered, finally refused or out of time. Invariant:
  * every request is settled exactly once, and only open ones are in `#open`.
+ *
+ * A read that promises fresh data first waits for the writes of this client that are in doubt.
+ * Otherwise a program would read, miss its write, and repeat it, and both would take effect.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -11,6 +14,7 @@ import { WireError } from '../../wire/bytes/wire-error.js';
 import { encodeRequest } from '../../wire/client/client-codec.js';
 import type { ClientReply, ClientRequest } from '../../wire/client/client-messages.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
+import type { SessionCommand } from './backlog.js';
 import type { Link, Receiver } from './link.js';
 import { isFinal, nextStep } from './routing.js';
 import type { Targets } from './search.js';
@@ -28,6 +32,14 @@ export interface RequestLimits {
   readonly signal: AbortSignal | undefined;
 }
 
+type Doubt = Pick<SessionCommand, 'isInDoubt'>;
+
+/** What requests need to know of the session. */
+interface Writes {
+  readonly doubt: Doubt | null;
+  readonly trouble: string;
+}
+
 /** A request and its caller. */
 class PlainRequest implements Receiver {
   readonly manner = 'request';
@@ -43,6 +55,8 @@ class PlainRequest implements Receiver {
   error: ErrorInfo | null = null;
   /** An attempt was sent and not answered: a change may still take effect. */
   isInDoubt = false;
+  /** The write in doubt that it waits for; null: it may be sent. */
+  awaits: Doubt | null = null;
   watch: AbortWatch | null = null;
 
   constructor(
@@ -77,11 +91,13 @@ export class Requests {
   readonly #clock: Clock;
   readonly #targets: Targets;
   readonly #rng: Rng;
+  readonly #writes: Writes;
   readonly #open = new Set<PlainRequest>();
   #again: Timer | null = null;
   #failures = 0;
 
-  constructor(deps: RequestsDeps) {
+  constructor(deps: RequestsDeps, writes: Writes) {
+    this.#writes = writes;
     this.#link = deps.link;
     this.#clock = deps.clock;
     this.#targets = deps.targets;
@@ -100,12 +116,15 @@ export class Requests {
   ask(question: Question, limits: RequestLimits): Promise<ClientReply> {
     const { signal } = limits;
     if (signal?.aborted) return Promise.reject(abortReason(signal));
-    // On an open stream the request is encoded at once, which finds the same faults.
-    const fault = this.#link.isOpen ? null : requestFault(question);
+    const isFresh = 'consistency' in question && question.consistency !== 'stale';
+    const awaits = isFresh ? this.#writes.doubt : null;
+    // A request that is sent at once is also encoded at once, which finds the same faults.
+    const fault = this.#link.isOpen && awaits === null ? null : requestFault(question);
     if (fault) return Promise.reject(fault);
     return new Promise((resolve, reject) => {
       const settle = { resolve, reject };
       const request = new PlainRequest(this, question, limits.deadlineMillis, settle);
+      request.awaits = awaits;
       this.#open.add(request);
       if (signal) {
         const abort = () => this.#fail(request, abortReason(signal));
@@ -122,6 +141,15 @@ export class Requests {
   /** A new stream is open: sends every open request again. */
   opened(): void {
     for (const request of this.#open) this.#put(request);
+  }
+
+  /** Writes are no longer in doubt: sends the reads that waited for them. */
+  writesSettled(): void {
+    for (const request of this.#open) {
+      if (request.awaits === null || request.awaits.isInDoubt) continue;
+      request.awaits = null;
+      this.#put(request);
+    }
   }
 
   closed(): void {
@@ -171,6 +199,7 @@ export class Requests {
   }
 
   #put(request: PlainRequest): void {
+    if (request.awaits !== null) return;
     if (!this.#link.isOpen) {
       this.#link.open();
       return;
@@ -212,6 +241,10 @@ export class Requests {
     }
     const isLinearizable = 'consistency' in question && question.consistency === 'linearizable';
     const other = isLinearizable ? '; a stale read (--stale) needs no leader' : '';
+    if (request.awaits !== null && this.#link.lostCluster === null) {
+      const why = `an earlier write of this client is still in doubt (${this.#writes.trouble})`;
+      return new QuorateError('NO_LEADER', `nothing was read: ${why}${other}`);
+    }
     if (error?.code === 'NO_LEADER')
       return QuorateError.from({ ...error, message: `${error.message}${other}` });
     if (error) return QuorateError.from(error);

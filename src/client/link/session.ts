@@ -4,12 +4,13 @@
  * from the first one in doubt (go-back-n). The machine executes each once, so repeats are harmless.
  *
  * Invariants: `#sent` has consecutive sequence numbers, from the lowest whose caller has no result.
- * A number is never given to a second command. Callers get results in order.
+ * A number is never given to a second command. Callers get results in order. A write whose
+ * caller gave up is in doubt only while it is in `#sent`; afterwards it cannot take effect.
  * Source: Raft thesis 6.3; the server's side is machine/cluster/sessions.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import type { ClientReply } from '../../wire/client/client-messages.js';
@@ -57,12 +58,17 @@ export class Session implements CommandOwner {
   #again: Timer | null = null;
   #failures = 0;
   #hangs = 0;
-  /** While true, only commands that were sent before are sent. */
-  #isHeld = false;
+  /** For each hold, the position of the first command that it holds back; ascending. */
+  readonly #holds = new Queue<number>();
+  /** The last command in `#sent` that is in doubt. */
+  #doubt: SessionCommand | null = null;
+  readonly #settled: () => void;
   /** The last error that caused a retry. Callers that time out get it. */
   #error: ErrorInfo | null = null;
 
-  constructor(settings: ClientSettings, deps: RequestsDeps) {
+  /** @param settled called when writes are no longer in doubt */
+  constructor(settings: ClientSettings, deps: RequestsDeps, settled: () => void) {
+    this.#settled = settled;
     this.#settings = settings;
     this.#link = deps.link;
     this.#clock = deps.clock;
@@ -95,15 +101,31 @@ export class Session implements CommandOwner {
     return false;
   }
 
+  /** The last write that may still take effect although its caller has given up; null: none. All
+   * earlier writes are settled before it. */
+  get doubt(): SessionCommand | null {
+    return this.#doubt;
+  }
+
+  /** Why writes have no outcome, one line. */
+  get trouble(): string {
+    return this.#error?.message ?? this.#silence;
+  }
+
   /** Queues a write. The caller's waiter gets the outcome later. */
   submit(work: Work, caller: Caller): void {
     if (this.#waiting.add(work, caller)) this.#pumpSoon();
   }
 
-  /** Holds back writes that were never sent, or releases them. */
-  hold(isHeld: boolean): void {
-    this.#isHeld = isHeld;
-    if (!isHeld && this.isBusy) this.#pumpSoon();
+  /** Holds back the writes that are submitted from now on. */
+  hold(): void {
+    this.#holds.push(this.#waiting.nextPosition);
+  }
+
+  /** Ends the oldest hold. */
+  release(): void {
+    this.#holds.shift();
+    if (this.isBusy) this.#pumpSoon();
   }
 
   /** A new stream is open: everything without an outcome is sent again, in order. */
@@ -144,6 +166,12 @@ export class Session implements CommandOwner {
     this.#again?.cancel();
     for (const command of this.#sent.drain()) drop(command, error);
     this.#waiting.failAll(new QuorateError('STOPPING', `${error.message}: nothing was written`));
+  }
+
+  /** For Backlog only. */
+  doubted(command: SessionCommand): void {
+    command.isInDoubt = true;
+    if (command.sequence > (this.#doubt?.sequence ?? 0)) this.#doubt = command;
   }
 
   /** For SessionCommand only. */
@@ -199,8 +227,9 @@ export class Session implements CommandOwner {
     const { inflightCommandsMax, inflightBytesMax } = this.#settings;
     const hasSpace = (): boolean =>
       this.#sent.length < inflightCommandsMax && this.#sentBytes < inflightBytesMax;
-    while (!this.#isHeld && hasSpace()) {
-      const command = this.#waiting.shift();
+    const firstHeld = this.#holds.at(0) ?? Number.POSITIVE_INFINITY;
+    while (hasSpace()) {
+      const command = this.#waiting.shift(firstHeld);
       if (!command) break;
       this.#sentBytes += command.bytes;
       this.#lastSequence += 1;
@@ -266,8 +295,17 @@ export class Session implements CommandOwner {
       if (this.#next > 0) this.#next -= 1;
       head.isGone = true;
       head.settle(head.outcome);
+      if (head.isInDoubt) this.#endDoubts([head]);
     }
     if (this.#waiting.length > 0) this.#pumpSoon();
+  }
+
+  /** These commands were executed, or never will be. */
+  #endDoubts(commands: readonly SessionCommand[]): void {
+    for (const command of commands) command.isInDoubt = false;
+    if (!this.#doubt?.isInDoubt) this.#doubt = null;
+    // Not at once: during a move to another cluster, no request may be sent yet.
+    this.#clock.afterTurn(this.#settled);
   }
 
   /** Not executed, but not refused for good. All later commands are in doubt too. */
@@ -341,7 +379,9 @@ export class Session implements CommandOwner {
     this.#lastSequence = 0;
     this.#next = 0;
     this.#sentBytes = 0;
-    return this.#sent.drain();
+    const commands = this.#sent.drain();
+    if (this.#doubt !== null) this.#endDoubts(commands);
+    return commands;
   }
 
   /** The client has moved to another cluster, which does not know what was sent in the old one. */
@@ -368,8 +408,8 @@ export class Session implements CommandOwner {
     for (let place = 0; place < this.#sent.length; place++) {
       const command = this.#sent.at(place) as SessionCommand;
       if (command.deadlineMillis > nowMillis || command.waiters.length === 0) continue;
-      const why = this.#error?.message ?? this.#silence;
-      const message = `the write was not confirmed in time; it may still take effect (${why})`;
+      const message = `the write was not confirmed in time; it may still take effect (${this.trouble})`;
+      this.doubted(command);
       command.fail(new QuorateError('TIMEOUT', message));
     }
   }
@@ -378,6 +418,10 @@ export class Session implements CommandOwner {
     if (this.#link.lostCluster) return this.#link.unserved('nothing was written');
     // An answer of a server explains more than a failed connection to the next one.
     const { code, message, ...hints } = this.#error ?? noLeader;
+    if (errorTable[code].retry === 'session') {
+      // That error leaves another command in doubt. This one was never sent.
+      return new QuorateError('NO_LEADER', 'nothing was written (the leader did not answer)');
+    }
     const text = `nothing was written (${message ?? this.#silence})`;
     return new QuorateError(this.#link.isOpen ? code : 'NO_LEADER', text, hints);
   }

@@ -191,8 +191,9 @@ export class Watches extends Readers<OpenWatch> implements Receiver {
     }
     if (plan.request.revision > 0) watch.ask();
     else {
+      // One hold for each request: a write does not wait for watches that were begun after it.
+      if (this.#atNewest.length === 0) this.#deps.session.hold();
       this.#atNewest.push(watch);
-      this.#deps.session.hold(true);
       if (!this.#isAskingNow) void this.#askNow();
     }
     return watch;
@@ -246,9 +247,9 @@ export class Watches extends Readers<OpenWatch> implements Receiver {
       } catch (error) {
         for (const watch of begun) watch.fail(error);
       }
+      this.#deps.session.release();
     }
     this.#isAskingNow = false;
-    this.#deps.session.hold(false);
   }
 
   async #revisionNow(): Promise<number> {
