@@ -16,9 +16,9 @@ test('a lease is granted, looked at, listed and revoked', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   const granted = await clock.until(client.grantLease({ id: 7, ttlMillis: 5000 }));
-  assert.equal(granted, { lease: 7, ttlMillis: 5000 });
+  assert.equal(granted, { id: 7, ttlMillis: 5000 });
   assert.is((await clock.until(errorOf(client.grantLease({ id: 7 })))).code, 'CONFLICT');
-  const { lease } = await clock.until(client.grantLease());
+  const { id: lease } = await clock.until(client.grantLease());
   assert.equal(await clock.until(client.leases()), { leases: [lease, 7].toSorted(), more: false });
   assert.equal(await clock.until(client.leases({ after: 0, limit: 1 })), {
     leases: [Math.min(lease, 7)],
@@ -26,6 +26,7 @@ test('a lease is granted, looked at, listed and revoked', async () => {
   });
   await clock.pass(2000);
   const status = await clock.until(client.leaseStatus(7, { withKeys: true }));
+  assert.is(status.id, 7);
   assert.ok(
     status.remainingMillis > 2900 && status.remainingMillis <= 3250,
     `${status.remainingMillis}`,
@@ -154,7 +155,7 @@ test('a client that is closed gives its leases back', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   const lease = await clock.until(client.lease());
-  const { lease: other } = await clock.until(client.grantLease());
+  const { id: other } = await clock.until(client.grantLease());
   await clock.until(client.close());
   assert.ok(lease.signal.aborted);
   await clock.pass(100);
@@ -169,6 +170,18 @@ test('what a process that was paused believes is right at once', async () => {
   // It was stopped for a minute and goes on in the middle of a turn: no timer had its say yet.
   clock.monotonicMillis = () => monotonicMillis.call(clock) + 60_000;
   assert.is(lease.remainingMillis, 0);
+});
+
+test("a put with lease 'keep' keeps the lease, and does not create a key without one", async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  const lease = await clock.until(client.grantLease({ ttlMillis: 1000 }));
+  await clock.until(client.put('a', '1', { lease }));
+  await clock.until(client.put('a', '2', { lease: 'keep' }));
+  assert.is((await clock.until(client.get('a')))?.lease, lease.id);
+  await clock.pass(2000);
+  const late = await clock.until(errorOf(client.put('a', '3', { lease: 'keep' })));
+  assert.is(late.code, 'NOT_FOUND');
 });
 
 test.run();

@@ -71,7 +71,7 @@ test('keys, streams, leases and policy come back in a new cluster', async () => 
   await client.append('in the default one');
   const first = await client.put('key', 'one');
   await client.put('key', 'two');
-  const { lease } = await client.grantLease({ ttlMillis: 60_000 });
+  const { id: lease } = await client.grantLease({ ttlMillis: 60_000 });
   await client.put('mine', 'while I live', { lease });
   await client.setPolicy('voters=3');
   const wanted = await contents(client);

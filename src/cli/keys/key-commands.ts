@@ -38,6 +38,7 @@ export type Choice =
 export interface PutFlags {
   readonly ifRevision?: number;
   readonly lease?: number;
+  readonly keepLease?: true;
   readonly previous?: true;
   readonly sequential?: true;
 }
@@ -83,7 +84,7 @@ export interface WatchFlags {
 export async function putKey(
   { client, json, timeoutMillis }: CommandContext,
   { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array },
-  { ifRevision, lease = 0, previous, sequential }: PutFlags,
+  { ifRevision, lease = 0, keepLease, previous, sequential }: PutFlags,
 ): Promise<void> {
   const options = { timeoutMillis, lease, ...heldFence() };
   if (sequential === true) {
@@ -96,6 +97,7 @@ export async function putKey(
   const result = await client.put(key, value, {
     ...options,
     ...condition,
+    lease: keepLease ? 'keep' : lease,
     prevKv: previous === true,
   });
   const { prevKv: before, ...reported } = result;

@@ -81,6 +81,12 @@ function addPut(program: Command): void {
       readWhole,
     )
     .option('--lease <id>', 'delete the key when this lease ends', readCount)
+    .addOption(
+      new Option('--keep-lease', 'keep the lease of the key, which must exist').conflicts([
+        'lease',
+        'sequential',
+      ]),
+    )
     .option('--previous', 'also print the previous value')
     .addOption(
       new Option(

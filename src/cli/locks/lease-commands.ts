@@ -22,8 +22,8 @@ export async function grantLease(
 ): Promise<void> {
   const number = id === undefined ? {} : { id };
   const granted = await client.grantLease({ ttlMillis: ttl, ...number, timeoutMillis });
-  if (json) printJson(granted);
-  else print(`lease ${granted.lease} granted for ${seconds(granted.ttlMillis)}`);
+  if (json) printJson({ lease: granted.id, ttlMillis: granted.ttlMillis });
+  else print(`lease ${granted.id} granted for ${seconds(granted.ttlMillis)}`);
 }
 
 /** Renews a lease once, or until it has expired. */

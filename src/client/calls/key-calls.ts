@@ -80,7 +80,7 @@ export abstract class KeyCalls extends StreamCalls {
   }
 
   /** Writes a key; `value: null` keeps its value. Rejects with CONFLICT if the condition does not
-   * hold, LEASE_NOT_FOUND, or NOT_FOUND if there is no value to keep. */
+   * hold, LEASE_NOT_FOUND, or NOT_FOUND if there is no value or lease to keep. */
   put(key: Data, value: Data | null, options?: PutOptions): Promise<PutResult> {
     return this.write(() => {
       const read = takes.put.options(options);

@@ -33,7 +33,7 @@ import type {
 } from '../../machine/commands/key-commands.js';
 import type { WatchRequest } from '../../wire/client/client-messages.js';
 import { key, ownBytes, prefix } from '../support/bytes.js';
-import type { Data, Fence } from '../types/calls.js';
+import type { Data, Fence, LeaseGranted } from '../types/calls.js';
 import type {
   KeyAction,
   KeyCondition,
@@ -42,7 +42,6 @@ import type {
   Transaction,
   ValueCondition,
 } from '../types/key-shapes.js';
-import type { Lease } from './lease.js';
 
 /** No server can read transactions nested deeper. */
 const nestedMax = 128;
@@ -86,13 +85,19 @@ function keysFrom(from: Uint8Array, to: Uint8Array | undefined): KeyRange {
 }
 
 /** The lease that a key is attached to. */
-export const lease: Kind<Lease | number, number> = {
+export const lease: Kind<LeaseGranted | number, number> = {
   wants: 'a lease or its number',
   read: (given) => {
     if (typeof given !== 'object' || given === null) return whole.read(given);
-    const { id, remainingMillis } = given as Partial<Lease>;
-    return remainingMillis === undefined ? undefined : count.read(id);
+    const { id, ttlMillis } = given as Partial<LeaseGranted>;
+    return ttlMillis === undefined ? undefined : count.read(id);
   },
+};
+
+/** The same, or the lease that the key already has: null for the state machine. */
+const leaseOrKept: Kind<LeaseGranted | number | 'keep', number | null> = {
+  wants: `${lease.wants}, or 'keep'`,
+  read: (given) => (given === 'keep' ? null : lease.read(given)),
 };
 
 /** The lock, leadership or key that fences a write. */
@@ -109,7 +114,7 @@ export const claim: Kind<Fence, Claim> = {
 
 /** Options of a put. */
 export const putOpOptions = {
-  lease: stated(orNull(lease), 0),
+  lease: stated(leaseOrKept, 0),
   prevKv: optional(flag, false),
 };
 

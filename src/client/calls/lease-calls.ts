@@ -4,7 +4,6 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import type { LeaseStatus } from '../../wire/client/client-messages.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { takes } from '../arguments.js';
 import type { ClientCore } from '../core.js';
@@ -16,6 +15,7 @@ import type {
   LeaseOptions,
   LeaseReadOptions,
   LeaseRevoked,
+  LeaseStatus,
   LeasesResult,
 } from '../types/calls.js';
 import { KeyCalls } from './key-calls.js';
@@ -80,7 +80,8 @@ export abstract class LeaseCalls extends KeyCalls {
     const read = takes.leaseStatus.options(options);
     const { withKeys, consistency } = read;
     const question = { type: 'lease', lease: number, withKeys, consistency } as const;
-    return (await this.ask(question, 'lease', read)).state;
+    const { lease: id, ...state } = (await this.ask(question, 'lease', read)).state;
+    return { id, ...state };
   }
 
   /** Lists the numbers of leases. */
@@ -95,7 +96,7 @@ export abstract class LeaseCalls extends KeyCalls {
 
 function leaseGranted(reply: DoneReply): LeaseGranted | null {
   if (reply.kind !== 'leaseGranted') return null;
-  return { lease: reply.lease, ttlMillis: reply.ttlMillis };
+  return { id: reply.lease, ttlMillis: reply.ttlMillis };
 }
 
 function leaseRevoked(reply: DoneReply): LeaseRevoked | null {

@@ -11,6 +11,7 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
+import type { LeaseGranted } from '../types/calls.js';
 
 /** A lease is renewed after this share of its time to live. */
 const keepaliveShare = 1 / 3;
@@ -47,12 +48,8 @@ export class Lease {
   #isRevoked = false;
 
   /** @param sentAt when the request was sent, monotonic. */
-  constructor(
-    keeper: LeaseKeeper,
-    granted: { readonly lease: number; readonly ttlMillis: number },
-    sentAt: number,
-  ) {
-    this.id = granted.lease;
+  constructor(keeper: LeaseKeeper, granted: LeaseGranted, sentAt: number) {
+    this.id = granted.id;
     this.ttlMillis = granted.ttlMillis;
     this.signal = this.#lost.signal;
     this.#keeper = keeper;
@@ -113,7 +110,7 @@ export class LeaseKeeper {
   }
 
   /** Keeps a newly granted lease alive. */
-  keep(granted: { readonly lease: number; readonly ttlMillis: number }, sentAt: number): Lease {
+  keep(granted: LeaseGranted, sentAt: number): Lease {
     const lease = new Lease(this, granted, sentAt);
     this.#leases.add(lease);
     this.#lookWithin(lease.ttlMillis / checksPerTtl);

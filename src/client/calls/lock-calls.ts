@@ -115,7 +115,7 @@ export class Leadership extends Place {
     const { timeoutMillis, signal } = leadershipTakes.proclaim.options(options);
     const limits = { timeoutMillis, signal };
     const bytes = leadershipTakes.proclaim.value(value);
-    await this.#keys.put(this.key, bytes, { ...limits, lease: null, fence: this });
+    await this.#keys.put(this.key, bytes, { ...limits, lease: 'keep', fence: this });
   }
 
   /** Gives up the leadership for the next candidate. Repeating it has no effect. */

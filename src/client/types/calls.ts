@@ -4,7 +4,12 @@
  */
 
 import type { Retention, StreamState } from '../../machine/commands/commands.js';
-import type { Consistency, NamedStream, StreamRecord } from '../../wire/client/client-messages.js';
+import type {
+  Consistency,
+  LeaseStatus as LeaseReport,
+  NamedStream,
+  StreamRecord,
+} from '../../wire/client/client-messages.js';
 
 /** Bytes, or text that is sent as UTF-8. A program may reuse its buffer as soon as the call has
  * returned. */
@@ -160,8 +165,13 @@ export interface LeaseOptions extends CallOptions {
 
 /** A lease that was granted. */
 export interface LeaseGranted {
-  readonly lease: number;
+  readonly id: number;
   readonly ttlMillis: number;
+}
+
+/** Result of `leaseStatus`. */
+export interface LeaseStatus extends Omit<LeaseReport, 'lease'> {
+  readonly id: number;
 }
 
 /** Result of revoking a lease. */

@@ -5,8 +5,7 @@
 
 import type { KeyResult, KeyValue, SortTarget } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
-import type { Lease } from '../calls/lease.js';
-import type { CallOptions, Data, Fence } from './calls.js';
+import type { CallOptions, Data, Fence, LeaseGranted } from './calls.js';
 
 /** Selects keys: one key; all keys with `prefix`; or the keys from `from` up to `to`, without `to`
  * itself (omitted: up to the last key). Results are in byte order. */
@@ -14,9 +13,9 @@ export type Keys = Data | { readonly prefix: Data } | { readonly from: Data; rea
 
 /** Options of a put, also within a transaction. */
 export interface PutOpOptions {
-  /** The lease to attach the key to, or its number: the key is deleted with the lease. null keeps
-   * the current one. @default 0, none */
-  readonly lease?: Lease | number | null;
+  /** The lease to attach the key to, or its number: the key is deleted with the lease. 'keep' keeps
+   * the current one; NOT_FOUND if the key does not exist. @default 0: the key loses its lease */
+  readonly lease?: LeaseGranted | number | 'keep';
   /** Also return the previous key and value. @default false */
   readonly prevKv?: boolean | undefined;
 }
@@ -68,7 +67,7 @@ export interface PutOptions extends CallOptions, PutOpOptions, KeyConditionOptio
 /** Options of `putSequential`. */
 export interface SequentialOptions extends CallOptions, FenceOption {
   /** The lease that the key is deleted with, or its number. @default 0, none */
-  readonly lease?: Lease | number;
+  readonly lease?: LeaseGranted | number;
 }
 
 /** Options of `delete`. `expectedModRevision` is for a single key. */
