@@ -51,6 +51,7 @@ export class ClientCore {
   readonly #awaited: (isAwaited: boolean) => void;
   #ticking: Timer | null = null;
   #isEnded = false;
+  #holdsProcess = false;
   #ending: Promise<void> | null = null;
   #firstOpening: (() => void) | null = null;
 
@@ -112,6 +113,12 @@ export class ClientCore {
     if (this.#isEnded) return;
     this.#awaited(true);
     this.#tickSoon();
+  }
+
+  /** Keeps the process alive although no caller waits, or stops that. */
+  holdProcess(isHeld: boolean): void {
+    this.#holdsProcess = isHeld;
+    this.watch();
   }
 
   /** Called for each request that only the leader can answer. */
@@ -199,7 +206,8 @@ export class ClientCore {
     this.watches.check(nowMillis);
     const { session, requests } = this;
     // A write whose caller gave up is still sent, but no process waits for it.
-    this.#awaited(session.isAwaited || requests.size > 0 || this.#hasReaders);
+    const isAwaited = session.isAwaited || requests.size > 0 || this.#hasReaders;
+    this.#awaited(isAwaited || this.#holdsProcess);
     if (!this.#isBusy) return;
     this.#leaderFinder.check(nowMillis);
     this.#tickSoon();

@@ -53,4 +53,18 @@ test('who lost the place while it waited goes on at the end of the line', async 
   assert.equal(order, ['third', 'second']);
 });
 
+for (const how of ['release', 'close'] as const) {
+  test(`${how} frees a lock that its holder has lost but the servers still have`, async () => {
+    const { clock, cluster } = world();
+    const [client, other] = [cluster.client(), cluster.client({}, 8)];
+    const lock = await clock.until(client.lock('backup', { ttlMillis: 3000 }));
+    cluster.fate = ({ op }) => (op === 'renewLeases' ? 'mute' : 'done');
+    await clock.pass(3000);
+    assert.ok(lock.signal.aborted);
+    assert.is(cluster.machine.leases.size, 1);
+    await clock.until(how === 'release' ? lock.release() : client.close());
+    await clock.until(other.lock('backup', { waitMillis: 100 }));
+  });
+}
+
 test.run();

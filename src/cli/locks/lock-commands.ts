@@ -127,19 +127,10 @@ class Interrupts {
   /** Waits for a signal. @throws CommandError when the lock is lost first. */
   orLoss(held: Lock | Leadership): Promise<number> {
     return new Promise((resolve, reject) => {
-      // Nothing else keeps the process alive.
-      const alive = setInterval(() => {}, 60_000);
-      const end = (then: () => void) => () => {
-        clearInterval(alive);
-        then();
-      };
       const lost = () => reject(new CommandError('the lock was lost'));
-      this.signal.addEventListener(
-        'abort',
-        end(() => resolve(this.code ?? exitCodes.done)),
-      );
-      held.signal.addEventListener('abort', end(lost));
-      if (held.signal.aborted) end(lost)();
+      this.signal.addEventListener('abort', () => resolve(this.code ?? exitCodes.done));
+      held.signal.addEventListener('abort', lost);
+      if (held.signal.aborted) lost();
     });
   }
 

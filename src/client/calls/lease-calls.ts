@@ -32,6 +32,7 @@ export abstract class LeaseCalls extends KeyCalls {
     this.keeper = new LeaseKeeper(core.clock, {
       renew: (leases, timeoutMillis) => this.renewLeases(leases, { timeoutMillis }),
       revoke: (lease) => this.revokeLease(lease),
+      held: (isHeld) => core.holdProcess(isHeld),
     });
     core.onMoved = ({ reason }) => this.keeper.loseAll(reason);
   }

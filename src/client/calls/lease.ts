@@ -23,14 +23,16 @@ const driftShare = 1 / 100;
 const checksPerTtl = 20;
 const lookMillisMax = 1000;
 
-/** The requests that renew and revoke leases. */
+/** What a keeper needs of its client. */
 export interface LeaseRequests {
   /** The new time to live of each, 0 if it is gone. Rejects if no answer comes in time. */
   renew(leases: readonly number[], timeoutMillis: number): Promise<readonly number[]>;
   revoke(lease: number): Promise<unknown>;
+  /** Whether a lease keeps the process alive. Called when that changes. */
+  held(isHeld: boolean): void;
 }
 
-/** A lease that is kept alive until it is revoked or lost. */
+/** A lease that is kept alive until it is revoked or lost. Until then it keeps the process alive. */
 export class Lease {
   readonly id: number;
   /** Time to live without its client, milliseconds. */
@@ -64,7 +66,20 @@ export class Lease {
     return Math.max(0, this.#endsAt - this.#keeper.now());
   }
 
-  /** Revokes the lease and deletes its keys. If that fails, repeat it; afterwards it has no effect. */
+  /** Lets the process exit although it has this lease. The lease then expires after `ttlMillis`. */
+  unref(): this {
+    this.#keeper.ref(this, false);
+    return this;
+  }
+
+  /** Undoes `unref`. */
+  ref(): this {
+    this.#keeper.ref(this, true);
+    return this;
+  }
+
+  /** Revokes the lease and deletes its keys, also if it is lost: the servers may still have it. If
+   * that fails, repeat it; afterwards it has no effect. */
   async revoke(): Promise<void> {
     this.#isRevoked = true;
     await this.#keeper.revoke(this);
@@ -97,7 +112,9 @@ export class LeaseKeeper {
   readonly #clock: Clock;
   readonly #requests: LeaseRequests;
   readonly #leases = new Set<Lease>();
-  /** Leases whose revocation has not succeeded yet. */
+  /** Those of them that keep the process alive. */
+  readonly #referenced = new Set<Lease>();
+  /** Leases that are not renewed any more, but that the servers may still have. */
   readonly #leaving = new Set<number>();
   #look: Timer | null = null;
   /** Monotonic: the time of the next check. */
@@ -113,8 +130,18 @@ export class LeaseKeeper {
   keep(granted: LeaseGranted, sentAt: number): Lease {
     const lease = new Lease(this, granted, sentAt);
     this.#leases.add(lease);
+    this.#leaving.delete(lease.id);
+    this.ref(lease, true);
     this.#lookWithin(lease.ttlMillis / checksPerTtl);
     return lease;
+  }
+
+  /** Sets whether a lease keeps the process alive. One that has ended never does. */
+  ref(lease: Lease, isReferenced: boolean): void {
+    const wasHeld = this.#referenced.size > 0;
+    if (isReferenced && this.#leases.has(lease)) this.#referenced.add(lease);
+    else this.#referenced.delete(lease);
+    if (wasHeld !== this.#referenced.size > 0) this.#requests.held(!wasHeld);
   }
 
   /** Monotonic milliseconds. */
@@ -123,7 +150,7 @@ export class LeaseKeeper {
   }
 
   async revoke(lease: Lease): Promise<void> {
-    if (!this.#leases.delete(lease) && !this.#leaving.has(lease.id)) return;
+    if (!this.#drop(lease) && !this.#leaving.has(lease.id)) return;
     this.#leaving.add(lease.id);
     try {
       await this.#requests.revoke(lease.id);
@@ -136,16 +163,16 @@ export class LeaseKeeper {
   /** Marks all leases as lost, because no server has them any more. */
   loseAll(why: string): void {
     for (const lease of [...this.#leases]) this.#lose(lease, why);
+    this.#leaving.clear();
   }
 
-  /** @returns the leases to revoke, including those whose revocation is in progress. */
+  /** @returns the leases to revoke: all that the servers may still have. */
   end(): readonly number[] {
     this.#isEnded = true;
     this.#look?.cancel();
-    const kept = [...this.#leases];
-    this.#leases.clear();
-    for (const lease of kept) lease.lose('its client was closed');
-    return [...this.#leaving, ...kept.map(({ id }) => id)];
+    const ids = [...this.#leaving, ...[...this.#leases].map(({ id }) => id)];
+    this.loseAll('its client was closed');
+    return ids;
   }
 
   /** Checks the leases after this time, or earlier. */
@@ -177,8 +204,11 @@ export class LeaseKeeper {
     const now = this.now();
     let due: Lease[] = [];
     for (const lease of this.#leases) {
-      if (lease.remainingMillis === 0) this.#lose(lease, 'no server could renew it in time');
-      else if (lease.isDue(now)) due.push(lease);
+      if (lease.remainingMillis === 0) {
+        // A new leader gives each lease its whole time again.
+        this.#leaving.add(lease.id);
+        this.#lose(lease, 'no server could renew it in time');
+      } else if (lease.isDue(now)) due.push(lease);
       if (due.length < leasesPerCommandMax) continue;
       this.#renew(due);
       due = [];
@@ -211,7 +241,13 @@ export class LeaseKeeper {
   }
 
   #lose(lease: Lease, why: string): void {
-    this.#leases.delete(lease);
+    this.#drop(lease);
     lease.lose(why);
+  }
+
+  /** Stops keeping a lease. @returns false if it was not kept. */
+  #drop(lease: Lease): boolean {
+    this.ref(lease, false);
+    return this.#leases.delete(lease);
   }
 }

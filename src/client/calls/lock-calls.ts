@@ -59,7 +59,7 @@ export abstract class LockCalls extends LeaseCalls {
   }
 }
 
-/** The common part of locks and leaderships. */
+/** The common part of locks and leaderships. Each keeps the process alive while it is held. */
 abstract class Place implements Fence {
   /** The key that represents it. It is deleted when the lock or leadership ends. */
   readonly key: string;
@@ -81,6 +81,18 @@ abstract class Place implements Fence {
    * it is lost, or may be. */
   get remainingMillis(): number {
     return this.#lease.remainingMillis;
+  }
+
+  /** Lets the process exit although it holds this. Others then get it after `ttlMillis`. */
+  unref(): this {
+    this.#lease.unref();
+    return this;
+  }
+
+  /** Undoes `unref`. */
+  ref(): this {
+    this.#lease.ref();
+    return this;
   }
 
   /** Gives it up, at the end of an `await using` block. */

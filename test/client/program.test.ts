@@ -1,0 +1,53 @@
+/**
+ * A client as part of a program: when it keeps the process alive, how it closes, and what it does
+ * with a blocked event loop, a shared signal and memory.
+ */
+
+import { getEventListeners } from 'node:events';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Client } from '../../src/client/client.js';
+import { errorOf, three, world } from './world.js';
+
+/** A client, and whether it keeps its process alive a second later. */
+function inProcess() {
+  const { clock, cluster } = world();
+  let isAwaited = false;
+  const client = cluster.client({}, 7, (is) => {
+    isAwaited = is;
+  });
+  const isAlive = (millis = 1000) => clock.pass(millis).then(() => isAwaited);
+  return { clock, cluster, client, isAlive };
+}
+
+type Held = AsyncDisposable & { ref(): unknown; unref(): unknown };
+
+const holdings: Readonly<Record<string, (client: Client) => Promise<Held>>> = {
+  lease: (client) => client.lease(),
+  lock: (client) => client.lock('a'),
+  leadership: (client) => client.elect('a', 'me'),
+};
+
+for (const [name, take] of Object.entries(holdings)) {
+  test(`a ${name} keeps the process alive until it is given up, except after unref`, async () => {
+    const { clock, client, isAlive } = inProcess();
+    const held = await clock.until(take(client));
+    assert.ok(await isAlive());
+    held.unref();
+    assert.not.ok(await isAlive());
+    held.ref();
+    assert.ok(await isAlive());
+    await clock.until(Promise.resolve(held[Symbol.asyncDispose]()));
+    held.ref();
+    assert.not.ok(await isAlive());
+  });
+}
+
+test('a lock that is lost does not keep the process alive', async () => {
+  const { clock, cluster, client, isAlive } = inProcess();
+  await clock.until(client.lock('a', { ttlMillis: 1000 }));
+  for (const address of three) cluster.kill(address);
+  assert.not.ok(await isAlive(2000));
+});
+
+test.run();
