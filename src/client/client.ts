@@ -17,7 +17,8 @@ export class Client extends OperatorCalls {
   }
 
   /** Closes the client and revokes its leases. Pending calls reject: writes that were sent with
-   * DISCONNECTED, as they may still take effect, unsent writes with STOPPING. */
+   * DISCONNECTED, as they may still take effect, unsent writes with STOPPING. Loops over `follow`,
+   * `watch` and `observe` end without an error. */
   async close(): Promise<void> {
     await this.core.end(this.keeper.end());
   }

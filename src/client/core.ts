@@ -126,8 +126,8 @@ export class ClientCore {
     this.#leaderFinder.askedLeader(nowMillis);
   }
 
-  /** Ends the client: open calls fail, queued requests are sent, the session is closed.
-   * @param leases to be revoked. */
+  /** Ends the client: open calls fail, readers end, queued requests are sent, the session is
+   * closed. @param leases to be revoked. */
   end(leases: readonly number[] = []): Promise<void> {
     this.#ending ??= this.#end(leases);
     return this.#ending;
@@ -140,8 +140,8 @@ export class ClientCore {
     const error = new QuorateError('DISCONNECTED', 'this client was closed');
     this.session.end(error);
     this.requests.end(error);
-    this.follows.end(error);
-    this.watches.end(error);
+    this.follows.close();
+    this.watches.close();
     const { link, session } = this;
     if (link.isOpen) {
       // Frees them on the servers. No need to wait for the answers: all of it expires anyway.

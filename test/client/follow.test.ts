@@ -124,16 +124,14 @@ test('who follows and watches on a server whose disk is full hears what comes', 
   assert.is(cluster.dials.filter((address) => address === 'b:1').length, 1, 'it stays away');
 });
 
-test('close fails what is open with DISCONNECTED', async () => {
+test('close fails a write that was sent with DISCONNECTED', async () => {
   const { clock, cluster } = world();
   cluster.fate = (command) => (command.op === 'append' ? 'lost' : 'done');
   const client = cluster.client();
   const append = errorOf(client.append('x'));
-  const follow = errorOf(client.follow().next());
   await clock.pass(50);
   await clock.until(client.close());
   assert.is((await append).code, 'DISCONNECTED');
-  assert.is((await follow).code, 'DISCONNECTED');
   await clock.pass(10);
   assert.is(cluster.applied.at(-1)?.op, 'closeSession');
 });

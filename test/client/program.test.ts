@@ -50,4 +50,31 @@ test('a lock that is lost does not keep the process alive', async () => {
   assert.not.ok(await isAlive(2000));
 });
 
+const loops: Readonly<Record<string, (client: Client) => AsyncIterable<unknown>>> = {
+  follow: (client) => client.follow(),
+  watch: (client) => client.watch({ key: 'a' }),
+  observe: (client) => client.observe('a'),
+};
+
+for (const [name, begin] of Object.entries(loops)) {
+  for (const millis of [0, 100]) {
+    test(`close after ${millis} ms ends a loop over ${name} without an error`, async () => {
+      const { clock, client } = inProcess();
+      const loop = async (): Promise<void> => {
+        for await (const _ of begin(client));
+      };
+      const looping = loop();
+      if (millis > 0) await clock.pass(millis);
+      await clock.until(Promise.all([client.close(), looping]));
+    });
+  }
+}
+
+test('close fails a loop over rangeAll, which would otherwise look complete', async () => {
+  const { clock, client } = inProcess();
+  const failed = errorOf(client.rangeAll({ prefix: '' }).next());
+  await clock.until(client.close());
+  assert.is((await failed).code, 'DISCONNECTED');
+});
+
 test.run();

@@ -266,18 +266,15 @@ test('signs of life come where nothing happens, and say how far all has been giv
   assert.equal(await clock.until(take(watch, 1)), ['3: a=x']);
 });
 
-test('an abort ends a watch with its reason, close fails it with DISCONNECTED', async () => {
+test('an abort ends a watch with its reason', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   const stop = new AbortController();
   const aborted = client.watch({ key: 'a', signal: stop.signal }).next();
-  const closed = errorOf(client.watch({ key: 'a', revision: 5 }).next());
   await clock.pass(50);
   stop.abort(new Error('enough'));
   const reason = await clock.until(aborted.catch((error: Error) => error.message));
   assert.is(reason, 'enough');
-  await clock.until(client.close());
-  assert.is((await closed).code, 'DISCONNECTED');
 });
 
 test('a client that begins a watch in every turn still writes', async () => {

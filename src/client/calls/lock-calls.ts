@@ -4,6 +4,7 @@
  */
 
 import { leadershipTakes, takes } from '../arguments.js';
+import { untilClosed } from '../readers/reader.js';
 import type {
   CallOptions,
   Data,
@@ -50,7 +51,7 @@ export abstract class LockCalls extends LeaseCalls {
     const line = this.#line('election', takes.observe.name(name));
     const { signal } = takes.observe.options(options);
     this.begin();
-    return line.firsts(signal);
+    return untilClosed(this.core, line.firsts(signal));
   }
 
   #line(kind: 'lock' | 'election', name: string): LockQueue {

@@ -5,7 +5,8 @@
  * reader bounds what waits here.
  *
  * Invariant: the program gets each item once, in order. An error comes once, after the items that
- * were received before it, and is the last result.
+ * were received before it, and is the last result. Closing the client is no error: it ends
+ * the program's loops.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -33,7 +34,7 @@ interface Waiting<Item> {
 }
 
 /** All open readers of a kind. */
-export class Readers<Open extends Pick<Reader<never>, 'ask' | 'forgetStream' | 'fail'>> {
+export class Readers<Open extends Pick<Reader<never>, 'ask' | 'forgetStream' | 'fail' | 'close'>> {
   protected readonly open = new Set<Open>();
   protected readonly ended = (gone: Open): void => {
     this.open.delete(gone);
@@ -55,6 +56,27 @@ export class Readers<Open extends Pick<Reader<never>, 'ask' | 'forgetStream' | '
   /** Fails all readers. */
   end(error: QuorateError): void {
     for (const reader of this.open) reader.fail(error);
+  }
+
+  /** The client was closed: ends all readers without an error. */
+  close(): void {
+    for (const reader of this.open) reader.close();
+  }
+}
+
+/** For a reader that is made of other calls: ends it without an error when the client is closed,
+ * although these calls fail. */
+export async function* untilClosed<Item>(
+  client: { readonly isEnded: boolean },
+  items: AsyncIterable<Item>,
+): AsyncGenerator<Item, undefined, undefined> {
+  try {
+    for await (const item of items) {
+      if (client.isEnded) return;
+      yield item;
+    }
+  } catch (error) {
+    if (!client.isEnded) throw error;
   }
 }
 
