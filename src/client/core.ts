@@ -20,8 +20,12 @@ import type { ClientSettings } from './options.js';
 import { Follows } from './readers/follow.js';
 import { Watches } from './readers/watch.js';
 import { AbortWatch } from './support/abort.js';
+import { RunningClock } from './support/running-clock.js';
 
 const tickMillis = 50;
+
+/** If a tick takes longer than this, the event loop is blocked. */
+const blockedMillis = 2 * tickMillis;
 
 /** What a client works with. */
 export interface ClientDeps {
@@ -37,6 +41,8 @@ export interface ClientDeps {
 export class ClientCore {
   readonly settings: ClientSettings;
   readonly clock: Clock;
+  /** For the deadlines of calls. */
+  readonly runningClock: RunningClock;
   readonly rng: Rng;
   readonly link: Link;
   readonly session: Session;
@@ -57,11 +63,12 @@ export class ClientCore {
 
   constructor(settings: ClientSettings, deps: ClientDeps) {
     const { clock, dialer, rng } = deps;
+    const runningClock = new RunningClock(clock);
     const targets = new Targets(settings.targets, settings.inOrder, rng);
     const binding = new ClusterBinding(settings.clusterId);
     const link = new Link(
       settings,
-      { clock, dialer, targets, binding },
+      { clock: runningClock, dialer, targets, binding },
       {
         moved: (move) => this.#moved(move),
         opened: () => this.#opened(),
@@ -72,12 +79,13 @@ export class ClientCore {
     );
     this.settings = settings;
     this.clock = clock;
+    this.runningClock = runningClock;
     this.rng = rng;
     this.link = link;
     this.binding = binding;
     this.#dialer = dialer;
     this.#awaited = deps.awaited ?? (() => {});
-    const parts = { link, clock, targets, rng };
+    const parts = { link, clock: runningClock, targets, rng };
     this.session = new Session(settings, parts, () => this.requests.writesSettled());
     this.requests = new Requests(parts, this.session);
     this.follows = new Follows({ link, clock, rng });
@@ -122,8 +130,8 @@ export class ClientCore {
   }
 
   /** Called for each request that only the leader can answer. */
-  askedLeader(nowMillis: number): void {
-    this.#leaderFinder.askedLeader(nowMillis);
+  askedLeader(): void {
+    this.#leaderFinder.askedLeader(this.clock.monotonicMillis());
   }
 
   /** Ends the client: open calls fail, readers end, queued requests are sent, the session is
@@ -198,11 +206,13 @@ export class ClientCore {
 
   #tick(): void {
     this.#ticking = null;
+    this.runningClock.runFor(Number.POSITIVE_INFINITY);
     const nowMillis = this.clock.monotonicMillis();
-    this.link.checkSilence(nowMillis, this.session.bytes);
+    const runningMillis = this.runningClock.monotonicMillis();
+    this.link.checkSilence(runningMillis, this.session.bytes);
     this.#endLostReaders();
-    this.session.check(nowMillis);
-    this.requests.expire(nowMillis);
+    this.session.check(runningMillis);
+    this.requests.expire(runningMillis);
     this.watches.check(nowMillis);
     const { session, requests } = this;
     // A write whose caller gave up is still sent, but no process waits for it.
@@ -222,6 +232,8 @@ export class ClientCore {
   }
 
   #tickSoon(): void {
-    this.#ticking ??= afterEvents(this.clock, tickMillis, () => this.#tick());
+    if (this.#ticking !== null) return;
+    this.runningClock.runFor(blockedMillis);
+    this.#ticking = afterEvents(this.clock, tickMillis, () => this.#tick());
   }
 }

@@ -77,4 +77,25 @@ test('close fails a loop over rangeAll, which would otherwise look complete', as
   assert.is((await failed).code, 'DISCONNECTED');
 });
 
+for (const sentMillis of [0, 10]) {
+  test(`a write succeeds although the event loop is blocked ${sentMillis} ms after it`, async () => {
+    const { clock, cluster, client } = inProcess();
+    await clock.until(client.append('first'));
+    cluster.commandMillis = 60;
+    const write = client.append('second');
+    if (sentMillis > 0) await clock.pass(sentMillis);
+    clock.block(6000);
+    assert.is((await clock.until(write)).seq, 2);
+  });
+}
+
+test('a call right after a blocked event loop has its usual time limit', async () => {
+  const { clock, cluster, client } = inProcess();
+  await clock.until(client.append('first'));
+  cluster.fate = () => 'lost';
+  clock.block(6000);
+  const failed = await clock.until(errorOf(client.append('second', { timeoutMillis: 500 })), 600);
+  assert.is(failed.code, 'TIMEOUT');
+});
+
 test.run();

@@ -58,6 +58,11 @@ export class VirtualClock implements Clock {
     await this.until(new Promise<void>((resolve) => this.after(millis, resolve)), millis + 1);
   }
 
+  /** Lets this much time pass while nothing runs, as in a blocked event loop. */
+  block(millis: number): void {
+    this.#nowMillis += millis;
+  }
+
   #step(endMillis: number): void {
     const turn = this.#turn;
     if (turn.length > 0) {

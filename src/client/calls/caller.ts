@@ -102,9 +102,8 @@ export abstract class Caller {
     const wayMillis = bytes === 0 ? 0 : transmissionMillis(session.bytes + bytes);
     const { timeoutMillis = settings.timeoutMillis + wayMillis, signal } = options;
     this.begin();
-    const nowMillis = this.core.clock.monotonicMillis();
-    if (asksLeader) this.core.askedLeader(nowMillis);
-    return { deadlineMillis: nowMillis + timeoutMillis, signal };
+    if (asksLeader) this.core.askedLeader();
+    return { deadlineMillis: this.core.runningClock.monotonicMillis() + timeoutMillis, signal };
   }
 }
 
