@@ -170,4 +170,29 @@ for (const [name, call] of calls) {
     await clock.until(client.close());
   });
 }
+
+const sameEverywhere: readonly (readonly [string, unknown, RegExp])[] = [
+  ['stream', '', /^stream must have 1 to 255 bytes, not 0$/],
+  ['stream', 'a\nb', /^stream must be one line/],
+  ['limit', 0, /^limit must be a whole number from 1 on, not 0$/],
+  ['consistency', 'strong', /^consistency must be one of 'linearizable', 'stale', or .*"strong"$/],
+  ['options', null, /^options must be an object of .*, not null$/],
+];
+
+for (const [name, wrong, expected] of sameEverywhere) {
+  test(`${name}: ${JSON.stringify(wrong)} has the same error in every call`, async () => {
+    const client = world().cluster.client();
+    const cases = calls.flatMap(([called, call]) =>
+      [...places(call, wrong)].flatMap(([place, given]) =>
+        place === name ? [{ called, given }] : [],
+      ),
+    );
+    assert.ok(cases.length > 3);
+    for (const { called, given } of cases) {
+      const error = await outcomeOf(() => method(client, called)(...given));
+      assert.match((error as Error | undefined)?.message ?? '', expected, called);
+    }
+  });
+}
+
 test.run();

@@ -98,4 +98,47 @@ test('a call right after a blocked event loop has its usual time limit', async (
   assert.is(failed.code, 'TIMEOUT');
 });
 
+test('many calls add one listener to their signal, and it aborts those still open', async () => {
+  const { clock, cluster, client } = inProcess();
+  const stop = new AbortController();
+  const { signal } = stop;
+  const listeners = () => getEventListeners(signal, 'abort').length;
+  await clock.until(client.get('a', { signal }));
+  assert.is(listeners(), 0);
+  cluster.fate = () => 'lost';
+  const calls = Array.from({ length: 20 }, () => [
+    client.append('x', { signal }),
+    client.follow({ signal }).next(),
+  ]);
+  await clock.until(client.get('a', { signal }));
+  assert.is(listeners(), 1);
+  stop.abort('enough');
+  const reasons = await Promise.all(calls.flat().map((call) => call.catch((reason) => reason)));
+  assert.equal(new Set(reasons), new Set(['enough']));
+});
+
+test('a small value does not keep its reply in memory', async () => {
+  const { clock, client } = inProcess();
+  const large = new Uint8Array(500_000);
+  const [watch, follow] = [client.watch({ prefix: '' }), client.follow()];
+  const puts = [
+    { put: 'a', value: 'x' },
+    { put: 'b', value: large },
+  ];
+  await clock.until(Promise.all([client.txn({ do: puts }), client.appendBatch(['x', large])]));
+  const [pair] = (await clock.until(client.range({ prefix: '' }))).keys;
+  const small = [
+    pair?.key,
+    pair?.value,
+    (await clock.until(client.read())).records[0]?.data,
+    (await clock.until(follow.next())).value?.data,
+    (await clock.until(watch.next())).value?.events[0]?.value,
+    (await clock.until(client.delete({ prefix: '' }, { prevKv: true }))).prevKvs[0]?.value,
+  ];
+  assert.equal(
+    small.map((bytes) => bytes?.buffer.byteLength),
+    [1, 1, 1, 1, 1, 1],
+  );
+});
+
 test.run();

@@ -8,19 +8,39 @@ export function abortReason(signal: AbortSignal): unknown {
   return signal.reason ?? new DOMException('the request was aborted', 'AbortError');
 }
 
+/** The watches of a signal share one listener, because Node warns of a leak above ten. */
+interface Listening {
+  readonly calls: Set<() => void>;
+  readonly listener: () => void;
+}
+
+const listenings = new WeakMap<AbortSignal, Listening>();
+
+function listeningTo(signal: AbortSignal): Listening {
+  const known = listenings.get(signal);
+  if (known) return known;
+  const calls = new Set<() => void>();
+  const listener = (): void => {
+    for (const call of calls) call();
+    calls.clear();
+  };
+  const listening = { calls, listener };
+  listenings.set(signal, listening);
+  return listening;
+}
+
 /** Calls `then` when the signal is aborted, until stopped. */
 export class AbortWatch {
-  readonly #signal: AbortSignal;
-  readonly #then: () => void;
+  readonly stop: () => void;
 
+  /** @param then a function that no other watch of this signal uses */
   constructor(signal: AbortSignal, then: () => void) {
-    this.#signal = signal;
-    this.#then = then;
-    signal.addEventListener('abort', then, { once: true });
-  }
-
-  stop(): void {
-    this.#signal.removeEventListener('abort', this.#then);
+    const { calls, listener } = listeningTo(signal);
+    if (calls.size === 0) signal.addEventListener('abort', listener, { once: true });
+    calls.add(then);
+    this.stop = () => {
+      if (calls.delete(then) && calls.size === 0) signal.removeEventListener('abort', listener);
+    };
   }
 }
 

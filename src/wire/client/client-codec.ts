@@ -358,10 +358,19 @@ export function encodeReply(value: ClientReply): Uint8Array {
   return encode(reply, value, value.type === 'records' ? recordsBytes(value) : 0);
 }
 
-/** Reads a reply; byte fields are views. @throws WireError when the frame is not one whole
- * reply. */
+/** Copies byte fields that fill less than half of their buffer. A program may keep a value for
+ * long, and a view would keep the whole reply in memory. */
+class CopyingReader extends ByteReader {
+  override bytes(bytesMax: number, name: string): Uint8Array {
+    const view = super.bytes(bytesMax, name);
+    // Not `view.slice`, which does not copy a Buffer.
+    return view.length * 2 < view.buffer.byteLength ? Uint8Array.prototype.slice.call(view) : view;
+  }
+}
+
+/** Reads a reply. @throws WireError when the frame is not one whole reply. */
 export function decodeReply(frame: Uint8Array): ClientReply {
-  return decode(reply, frame);
+  return decode(reply, frame, CopyingReader);
 }
 
 /** @param size of a large message, so that it is written without a copy; else 0. */
@@ -374,9 +383,9 @@ function encode<T>(format: Format<T>, value: T, size: number): Uint8Array {
   return writer.finish();
 }
 
-function decode<T>(format: Format<T>, frame: Uint8Array): T {
+function decode<T>(format: Format<T>, frame: Uint8Array, Reader = ByteReader): T {
   checkSize(frame.length, frameBytesMax, 'a message');
-  const reader = new ByteReader(frame);
+  const reader = new Reader(frame);
   const value = format.read(reader);
   reader.expectEnd('a message');
   return value;
