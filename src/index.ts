@@ -20,6 +20,7 @@ export type { Client } from './client/client.js';
 export { connect } from './client/connect.js';
 export type { ConnectOptions, LocalServer } from './client/options.js';
 export type {
+  AppendOpOptions,
   AppendOptions,
   AppendResult,
   BatchResult,
@@ -28,6 +29,7 @@ export type {
   ElectOptions,
   Fence,
   FollowOptions,
+  IdempotencyOptions,
   Leader,
   LeaseGranted,
   LeaseListOptions,
@@ -40,6 +42,7 @@ export type {
   ObserveOptions,
   ReadOptions,
   ReadResult,
+  RecordPosition,
   RemoveOptions,
   RetentionLimits,
   SealOptions,
@@ -50,7 +53,9 @@ export type {
   StreamsOptions,
   StreamsResult,
 } from './client/types/calls.js';
+export type { ConsumeOptions, Job, JobHandler, RetryOptions } from './client/types/group-shapes.js';
 export type {
+  AddOptions,
   CompactResult,
   DeleteOpOptions,
   DeleteOptions,
@@ -77,7 +82,10 @@ export type {
   WatchOptions,
 } from './client/types/key-shapes.js';
 export type { Retention, StreamState, StreamView } from './machine/commands/commands.js';
+export type { GroupState } from './machine/commands/group-commands.js';
 export type {
+  AddResult,
+  AppendOpResult,
   DeleteRangeResult,
   KeyResult,
   KeyValue,
@@ -101,6 +109,7 @@ export type {
   PlanReport,
   PolicyReport,
   PolicyRow,
+  PrefixRecord,
   QuorumReport,
   SnapshotOnItsWay,
   StreamRecord,

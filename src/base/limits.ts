@@ -37,6 +37,18 @@ export const batchRecordsMax = 10_000;
 /** Longest name of a stream, bytes of UTF-8. */
 export const streamNameBytesMax = 255;
 
+/** Longest key of a record, bytes of UTF-8. */
+export const recordKeyBytesMax = 255;
+
+/** Longest idempotency key, with the name of the stream or key that it belongs to, bytes. */
+export const idempotencyKeyBytesMax = keyBytesMax + 512;
+
+/** Most consumer groups of all streams together. */
+export const groupsMax = 10_000;
+
+/** Most records that one command delivers to a consumer. */
+export const deliveredAtOnceMax = 1000;
+
 /** Most views in the reported state of a stream: the newest ones. */
 export const streamViewsReported = 100;
 

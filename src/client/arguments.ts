@@ -22,21 +22,29 @@ import {
   wholeFrom,
   wrong,
 } from '../base/arguments.js';
-import { leasesPerCommandMax, leaseTtlMillisMax, streamNameBytesMax } from '../base/limits.js';
-import { isOneLine } from '../base/one-line.js';
-import { utf8Length } from '../base/utf8.js';
+import {
+  deliveredAtOnceMax,
+  leasesPerCommandMax,
+  leaseTtlMillisMax,
+  streamNameBytesMax,
+} from '../base/limits.js';
 import { nameBytesMax } from '../wire/bytes/text-limits.js';
 import type { Consistency } from '../wire/client/client-messages.js';
 import {
+  actions,
+  amount,
+  appendOpOptions,
   claim,
   deleteOpOptions,
   keys,
   lease,
   putOpOptions,
   rangeOpOptions,
+  recordKey,
   transaction,
+  ttl,
 } from './calls/key-ops.js';
-import { bytes, key, ownBytes, prefix } from './support/bytes.js';
+import { bytes, key, line, ownBytes, prefix, streamName } from './support/bytes.js';
 import type {
   AppendOptions,
   BackupOptions,
@@ -49,6 +57,7 @@ import type {
   LockOptions,
   ObserveOptions,
   ReadOptions,
+  RecordPosition,
   RemoveOptions,
   RetentionLimits,
   SealOptions,
@@ -56,7 +65,9 @@ import type {
   StreamReadOptions,
   StreamsOptions,
 } from './types/calls.js';
+import type { ConsumeOptions, JobHandler, RetryOptions } from './types/group-shapes.js';
 import type {
+  AddOptions,
   DeleteOptions,
   GetOptions,
   PutOptions,
@@ -91,24 +102,6 @@ const consistency: Kind<Consistency> = either(
   objectOf<Exclude<Consistency, string>>()({ maxStalenessMillis: required(whole) }),
 );
 
-/** One line of text. */
-function line(least: number, most: number): Kind<string> {
-  return {
-    wants: 'text',
-    read: (text) => {
-      if (typeof text !== 'string') return undefined;
-      // No character has less than a byte: very long text is refused without counting.
-      const length = text.length > most ? text.length : utf8Length(text);
-      if (length < least || length > most) {
-        throw wrong(`must have ${least} to ${most} bytes, not ${length}`);
-      }
-      if (isOneLine(text)) return text;
-      throw wrong('must be one line of whole characters');
-    },
-  };
-}
-
-const streamName = line(1, streamNameBytesMax);
 const beginOfName = line(0, streamNameBytesMax);
 const memberName = line(1, nameBytesMax);
 
@@ -141,22 +134,42 @@ const moment: Kind<Date | number, number> = {
   },
 };
 
+/** A function of the program. */
+function callback<Callback>(): Kind<Callback> {
+  const read = (given: unknown) => (typeof given === 'function' ? (given as Callback) : undefined);
+  return { wants: 'a function', read };
+}
+
+/** A record, or the three fields that identify it. */
+const position: Kind<RecordPosition> = {
+  wants: 'a record of a follow with a prefix, or its index, stream and seq',
+  read: (given) => {
+    if (typeof given !== 'object' || given === null) return undefined;
+    const { index, stream, seq } = given as Partial<RecordPosition>;
+    return {
+      index: take(count, index, 'index'),
+      stream: take(streamName, stream, 'stream'),
+      seq: take(count, seq, 'seq'),
+    };
+  },
+};
+
+const delay = wholeFrom(0, leaseTtlMillisMax);
 const limits = { timeoutMillis: optional(duration), signal: optional(signal) };
 const reading = { ...limits, consistency: optional(consistency, 'linearizable') };
 const ofStream = { ...limits, stream: optional(streamName, 'log') };
 const fencing = { fence: stated(claim) };
 const conditions = { ...fencing, expectedModRevision: stated(whole) };
-const standing = { ttlMillis: optional(wholeFrom(1, leaseTtlMillisMax), 10_000) };
+const standing = { ttlMillis: optional(ttl, 10_000) };
 const waiting = { ...limits, ...standing, waitMillis: optional(patience) };
 
 const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);
-const appendOptions = optionsOf<AppendOptions>()({
-  ...ofStream,
-  expectSeq: stated(count),
-  fence: stated(either(count, claim)),
-  view: stated(count),
-});
+const once = {
+  idempotencyKey: stated(line(1, 255)),
+  idempotencyMillis: optional(ttl, 24 * 3_600_000),
+};
+const appendOptions = optionsOf<AppendOptions>()({ ...limits, ...appendOpOptions, ...once });
 const leaseOptions = optionsOf<LeaseOptions>()({ ...limits, ...standing, id: optional(count) });
 const rangeOptions = optionsOf<RangeOptions>()({ ...reading, ...rangeOpOptions });
 
@@ -184,6 +197,7 @@ export const takes = {
       ...ofStream,
       from: optional(count),
       since: optional(moment),
+      key: stated(recordKey),
       backwards: optional(flag, false),
       limit: optional(count, 1000),
       bytesMax: optional(count, 0),
@@ -191,11 +205,33 @@ export const takes = {
   }),
   follow: call({
     options: optionsOf<FollowOptions>()({
-      stream: optional(streamName, 'log'),
-      from: optional(count, 0),
+      stream: optional(streamName),
+      from: optional(count),
+      key: stated(recordKey),
+      prefix: stated(beginOfName),
+      after: optional(position),
       signal: optional(signal),
     }),
   }),
+  consume: call({
+    options: optionsOf<ConsumeOptions>()({
+      stream: optional(streamName, 'log'),
+      group: optional(streamName, 'workers'),
+      from: optional(either(count, oneOf(['end'])), 0),
+      concurrency: optional(wholeFrom(1, deliveredAtOnceMax), 1),
+      ttlMillis: optional(ttl),
+      ackTimeoutMillis: optional(duration, 30 * 60_000),
+      retryMillis: optional(delay, 1000),
+      deliveriesMax: optional(count, 5),
+      deadLetterStream: optional(streamName),
+      deleteAcknowledged: optional(flag, false),
+      onError: optional(callback<NonNullable<ConsumeOptions['onError']>>()),
+      signal: optional(signal),
+    }),
+    handler: callback<JobHandler>(),
+  }),
+  groups: call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) }),
+  deleteGroup: call({ group: streamName, options: streamOptions }),
   tail: call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) }),
   streams: call({
     options: optionsOf<StreamsOptions>()({
@@ -225,12 +261,23 @@ export const takes = {
   put: call({
     key,
     value: orNull(bytes),
-    options: optionsOf<PutOptions>()({ ...limits, ...putOpOptions, ...conditions }),
+    options: optionsOf<PutOptions>()({ ...limits, ...putOpOptions, ...conditions, ...once }),
+  }),
+  add: call({
+    key,
+    amount,
+    options: optionsOf<AddOptions>()({ ...limits, ...fencing, ...once, ttlMillis: stated(ttl) }),
   }),
   putSequential: call({
     prefix: key,
     value: bytes,
-    options: optionsOf<SequentialOptions>()({ ...limits, ...fencing, lease: stated(lease, 0) }),
+    options: optionsOf<SequentialOptions>()({
+      ...limits,
+      ...fencing,
+      ...once,
+      lease: stated(lease, 0),
+      ttlMillis: stated(ttl),
+    }),
   }),
   delete: call({
     keys,
@@ -238,7 +285,7 @@ export const takes = {
   }),
   txn: call({
     transaction,
-    options: optionsOf<TransactionOptions>()({ ...reading, ...fencing }),
+    options: optionsOf<TransactionOptions>()({ ...reading, ...fencing, ...once }),
   }),
   watch: call({
     options: optionsOf<WatchOptions>()({
@@ -297,3 +344,9 @@ export const takes = {
 
 /** The same for `Leadership`. */
 export const leadershipTakes = { proclaim: call({ value: bytes, options: callOptions }) };
+
+/** The same for `Job`. */
+export const jobTakes = {
+  ack: call({ actions }),
+  retry: call({ options: optionsOf<RetryOptions>()({ delayMillis: optional(delay) }) }),
+};

@@ -18,8 +18,10 @@ export class Client extends OperatorCalls {
 
   /** Closes the client and revokes its leases. Pending calls reject: writes that were sent with
    * DISCONNECTED, as they may still take effect, unsent writes with STOPPING. Loops over `follow`,
-   * `watch` and `observe` end without an error. */
+   * `watch` and `observe` end without an error, and so does `consume`. */
   async close(): Promise<void> {
+    const consumers = this.closeConsumers();
+    if (consumers !== null) await consumers;
     await this.core.end(this.keeper.end());
   }
 

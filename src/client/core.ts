@@ -57,7 +57,8 @@ export class ClientCore {
   readonly #awaited: (isAwaited: boolean) => void;
   #ticking: Timer | null = null;
   #isEnded = false;
-  #holdsProcess = false;
+  /** How many parts of the client keep the process alive. */
+  #holds = 0;
   #ending: Promise<void> | null = null;
   #firstOpening: (() => void) | null = null;
 
@@ -123,9 +124,9 @@ export class ClientCore {
     this.#tickSoon();
   }
 
-  /** Keeps the process alive although no caller waits, or stops that. */
+  /** Keeps the process alive although no caller waits, or undoes one such call. */
   holdProcess(isHeld: boolean): void {
-    this.#holdsProcess = isHeld;
+    this.#holds += isHeld ? 1 : -1;
     this.watch();
   }
 
@@ -217,7 +218,7 @@ export class ClientCore {
     const { session, requests } = this;
     // A write whose caller gave up is still sent, but no process waits for it.
     const isAwaited = session.isAwaited || requests.size > 0 || this.#hasReaders;
-    this.#awaited(isAwaited || this.#holdsProcess);
+    this.#awaited(isAwaited || this.#holds > 0);
     if (!this.#isBusy) return;
     this.#leaderFinder.check(nowMillis);
     this.#tickSoon();

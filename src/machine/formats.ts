@@ -16,6 +16,8 @@ import { leaseFormat } from './cluster/lease-format.js';
 import type { HasStream } from './command-format.js';
 import { type CommandFormat, type CommandWeight, place, type RowFormat } from './command-format.js';
 import type { Command, Reply } from './commands/commands.js';
+import { groupFormat } from './groups/group-format.js';
+import { idempotencyFormat } from './idempotency/idempotency-format.js';
 import { keyFormat } from './keys/key-format.js';
 import type { StateRow } from './snapshot/state-rows.js';
 import { streamFormat } from './streams/stream-format.js';
@@ -35,6 +37,8 @@ const formats = {
   keys: keyFormat,
   sessions: { ...sessionFormat, rows: { ...sessionFormat.rows, reply: keptReply } },
   streams: streamFormat,
+  groups: groupFormat,
+  idempotency: idempotencyFormat(anyReply),
   version: versionFormat,
 };
 

@@ -34,7 +34,10 @@ import type {
 import { isReadOnly, type KeyResult, type RangeOp, type TxnOp } from './commands/key-commands.js';
 import { refusedWith } from './commands/refused.js';
 import type { SessionTag } from './commands/session-tag.js';
+import type { Timed } from './deadlines.js';
 import { type Kind, kindOf, kinds } from './formats.js';
+import { Groups } from './groups/groups.js';
+import { Idempotency } from './idempotency/idempotency.js';
 import type { ChangeBook } from './keys/key-history.js';
 import { KeyScan } from './keys/key-scan.js';
 import { KeyTransactions } from './keys/key-transaction.js';
@@ -46,9 +49,11 @@ import type {
   PolicyState,
   StateRow,
   Tombstone,
+  TrimRow,
 } from './snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from './state-part.js';
 import { StateWeight } from './state-weight.js';
+import type { SeqRange } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
@@ -80,9 +85,12 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly members = new Members();
   readonly leases: Leases = new Leases(this);
   readonly store: KeyValues = new KeyValues(this.leases);
-  readonly keys: KeyTransactions = new KeyTransactions(this.store, this.leases);
+  readonly keys: KeyTransactions = new KeyTransactions(this.store, this);
   readonly sessions = new Sessions();
   readonly streams: Streams = new Streams(this);
+  readonly groups: Groups = new Groups(this);
+  readonly idempotency: Idempotency = new Idempotency(this);
+  readonly timed: readonly Timed[] = [this.groups, this.idempotency];
   readonly version = new VersionActive();
   timeMillis = 0;
 
@@ -200,6 +208,36 @@ export class Machine {
    */
   locate(stream: string, fromSeq: number, limit: number): readonly RecordPlace[] {
     return this.#parts.streams.locate(stream, fromSeq, limit);
+  }
+
+  /** Finds the kept records of a key within a range of sequences, ascending: the first `limit`, or
+   * with `backwards` the last. */
+  locateKey(
+    stream: string,
+    asked: { key: string; range: SeqRange; limit: number; backwards: boolean },
+  ): readonly RecordPlace[] {
+    const { key, range, limit, backwards } = asked;
+    return this.#parts.streams.find(stream)?.locateKey(key, range, limit, backwards) ?? [];
+  }
+
+  /** The last trim of a stream; null: there was none. */
+  lastTrim(stream: string): TrimRow | null {
+    return this.#parts.streams.find(stream)?.lastTrim ?? null;
+  }
+
+  /** The names of all streams that begin with `prefix`. */
+  streamNames(prefix: string): Iterable<string> {
+    return this.#parts.streams.names(prefix);
+  }
+
+  /** The names of the streams that have got records since the last call. */
+  takeGrown(): readonly string[] {
+    return this.#parts.streams.takeGrown();
+  }
+
+  /** The consumer groups, read-only. */
+  get groups(): Pick<Groups, 'list' | 'state'> {
+    return this.#parts.groups;
   }
 
   /** The first kept record after a log entry; `nextSeq` when there is none; 1 when the stream does

@@ -15,8 +15,8 @@ export class StateWeight {
   readonly #parts: readonly StatePart[];
   #round: Iterator<Stream>;
   /** Bytes of record indexes: the sum of this round so far, and that of the last complete round. */
-  #found = 0;
-  #indexBytes = 0;
+  #found = { total: 0, heap: 0 };
+  #indexes: Weight = { total: 0, heap: 0 };
 
   constructor(parts: readonly StatePart[], streams: Streams) {
     this.#parts = parts;
@@ -29,20 +29,21 @@ export class StateWeight {
     for (let i = 0; i < streamsMax; i++) {
       const next = this.#round.next();
       if (next.done === true) {
-        this.#indexBytes = this.#found;
-        this.#found = 0;
+        this.#indexes = this.#found;
+        this.#found = { total: 0, heap: 0 };
         this.#round = this.#streams.all();
         return true;
       }
-      this.#found += next.value.heldBytes;
+      const { heldBytes, heapBytes } = next.value;
+      this.#found.total += heldBytes + heapBytes;
+      this.#found.heap += heapBytes;
     }
     return false;
   }
 
   /** The present estimate. */
   get now(): Weight {
-    let total = this.#indexBytes;
-    let heap = 0;
+    let { total, heap } = this.#indexes;
     for (const { weight } of this.#parts) {
       total += weight?.total ?? 0;
       heap += weight?.heap ?? 0;

@@ -7,6 +7,7 @@
 
 import type { ErrorInfo } from '../base/errors.js';
 import type { Reply, StreamState } from '../machine/commands/commands.js';
+import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
 import type { RangeOp, RangeResult, TxnOp, TxnResult } from '../machine/commands/key-commands.js';
 import type { Index, MemberId, Term } from '../raft/types.js';
 import type {
@@ -16,6 +17,8 @@ import type {
   NamedStream,
   OperatorReply,
   OperatorRequest,
+  PrefixPosition,
+  PrefixRecord,
   ReadRange,
   StreamRecord,
   WatchRequest,
@@ -49,6 +52,23 @@ export interface RecordsRead {
   readonly firstSeq: number;
   /** False when a size limit made the answer shorter than requested. */
   readonly complete: boolean;
+}
+
+/** The next records of the streams with a prefix. */
+export interface PrefixRead {
+  readonly records: readonly PrefixRecord[];
+  /** See `PrefixPosition`. */
+  readonly beganAt: number;
+  /** Whether more can be read now. */
+  readonly more: boolean;
+}
+
+/** Reads the records of all streams with a prefix, in the order of the log. */
+export interface PrefixCursor {
+  /** Reads the next records that this server has applied, one read at a time. TRIMMED: one of them
+   * was trimmed. */
+  read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void): void;
+  stop(): void;
 }
 
 /** A stream's records, split at a log entry. */
@@ -195,6 +215,17 @@ export interface ReplicaApi {
   ): void;
   /** Calls `changed` whenever the stream has grown here. @returns a function that ends this. */
   onAppended(stream: string, changed: () => void): () => void;
+  /** Begins to read the streams with a prefix. Calls `changed` when there may be more to read. */
+  readPrefix(prefix: string, position: PrefixPosition, changed: () => void): PrefixCursor;
+  /** Calls `wake` once, when the group has a record for one more consumer or does not exist; perhaps
+   * within this call. @returns a function that ends the wait. */
+  onDeliverable(group: GroupName, wake: () => void): () => void;
+  /** The consumer groups of a stream, by name. */
+  groups(
+    stream: string,
+    consistency: Consistency,
+    answer: (outcome: Outcome<readonly GroupState[]>) => void,
+  ): void;
   /** Creates the key watches of one client. They report changes as this server applies them. */
   watches(listener: WatchListener): ClientWatches;
   status(): ClusterStatus;

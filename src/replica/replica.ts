@@ -470,12 +470,18 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly splitAt: ReplicaApi['splitAt'] = (...words) => this.#reads.splitAt(...words);
   readonly tail: ReplicaApi['tail'] = (...words) => this.#reads.tail(...words);
   readonly streams: ReplicaApi['streams'] = (...words) => this.#reads.streams(...words);
+  readonly groups: ReplicaApi['groups'] = (...words) => this.#reads.groups(...words);
   readonly readKeys: ReplicaApi['readKeys'] = (...words) => this.#reads.readKeys(...words);
   readonly lease: ReplicaApi['lease'] = (...words) => this.#reads.lease(...words);
   readonly leases: ReplicaApi['leases'] = (...words) => this.#reads.leases(...words);
   readonly backup: ReplicaApi['backup'] = (...words) => this.#reads.backup(...words);
 
-  readonly onAppended: ReplicaApi['onAppended'] = (...words) => this.#news.onAppended(...words);
+  readonly onAppended: ReplicaApi['onAppended'] = (...words) =>
+    this.#news.streams.onAppended(...words);
+  readonly readPrefix: ReplicaApi['readPrefix'] = (...words) =>
+    this.#news.streams.readPrefix(...words);
+  readonly onDeliverable: ReplicaApi['onDeliverable'] = (...words) =>
+    this.#news.streams.onDeliverable(...words);
   readonly watches: ReplicaApi['watches'] = (listener) => this.#news.watches(listener);
 
   get clusterId(): string | null {

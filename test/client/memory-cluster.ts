@@ -19,6 +19,7 @@ import { Machine } from '../../src/machine/machine.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../src/replica/api.js';
 import { RecordReader } from '../../src/replica/reads/record-reader.js';
+import { StreamChanges } from '../../src/replica/reads/stream-changes.js';
 import { LeaseManager } from '../../src/replica/time/lease-manager.js';
 import type { ClientDialer, ClientStream } from '../../src/transport/api/transport.js';
 import type {
@@ -104,7 +105,7 @@ export class MemoryCluster implements ClientDialer {
   readonly #leaseManager: LeaseManager;
   #isTicking = false;
   #isStopped = false;
-  readonly #watchers = new Set<() => void>();
+  readonly #changes: StreamChanges;
 
   /** @param from what it goes on from; null: it begins empty */
   constructor(
@@ -124,6 +125,9 @@ export class MemoryCluster implements ClientDialer {
       core: { entriesInMemory: (first, last) => this.#entries(first, last) },
       store: { read: () => assert.unreachable('all of the log is in memory') },
     });
+    const value = { machine: this.machine, records: this.#reader };
+    this.#changes = new StreamChanges({ clock, serving: () => ({ ok: true, value }) });
+    this.#changes.renewed(this.machine);
     this.#leaseManager = new LeaseManager({
       clock,
       machine: this.machine,
@@ -261,9 +265,7 @@ export class MemoryCluster implements ClientDialer {
         this.records.push({ seq: this.records.length + 1, index, term, timeMillis, data });
       }
     }
-    if (command.op === 'append' && reply.kind === 'appended') {
-      for (const changed of this.#watchers) this.clock.afterTurn(changed);
-    }
+    this.clock.afterTurn(() => this.#changes.applied());
     return reply;
   }
 
@@ -291,9 +293,10 @@ export class MemoryCluster implements ClientDialer {
     this.#isStopped = true;
   }
 
-  /** Time passes for leases, as long as there are any. */
+  /** Time passes for leases, as long as anything can expire. */
   #tick(): void {
-    if (this.#isTicking || this.#isStopped || this.machine.leases.size === 0) return;
+    const { hasFresh, nextEndMillis } = this.machine.leases;
+    if (this.#isTicking || this.#isStopped || (!hasFresh && nextEndMillis === null)) return;
     this.#isTicking = true;
     this.clock.after(10, () => {
       this.#isTicking = false;
@@ -320,6 +323,7 @@ export class MemoryCluster implements ClientDialer {
     const appliedIndex = (): number => this.#index - (this.behind.get(address) ?? 0);
     const clusterId = (): string | null => this.clusterId;
     const { machine } = this;
+    const changes = this.#changes;
     return {
       get clusterId() {
         return clusterId();
@@ -392,10 +396,10 @@ export class MemoryCluster implements ClientDialer {
           answer(outcome.ok ? { ok: false, error: { code: 'BAD_REQUEST', message } } : outcome);
         }, always);
       },
-      onAppended: (_stream, changed) => {
-        this.#watchers.add(changed);
-        return () => void this.#watchers.delete(changed);
-      },
+      onAppended: (...words) => changes.onAppended(...words),
+      readPrefix: (...words) => changes.readPrefix(...words),
+      onDeliverable: (...words) => changes.onDeliverable(...words),
+      groups: (stream, _consistency, answer) => later(answer, () => machine.groups.list(stream)),
       watches: (listener) => watched.watches.of(listener),
       status: () => this.#status(address),
       isEarly: false,

@@ -81,6 +81,8 @@ export function modelResult(result: KeyResult): ModelResult {
       const { succeeded, results } = result;
       return { kind: 'txn', succeeded, results: results.map(modelResult) } as ModelResult;
     }
+    default:
+      throw new Error(`the model of keys has no ${result.kind}`);
   }
 }
 
@@ -224,6 +226,8 @@ class Attempt {
         const results = op.steps.map((each) => this.run(each));
         return { kind: 'txn', succeeded: op.succeeded, results } as ModelResult;
       }
+      default:
+        throw new Error(`the model of keys has no ${op.op}`);
     }
   }
 

@@ -8,7 +8,7 @@ import type { ErrorInfo } from '../../src/base/errors.js';
 import type { ByteText } from '../../src/machine/commands/byte-text.js';
 import type { KeyOp, KeyResult } from '../../src/machine/commands/key-commands.js';
 import { keyRows } from '../../src/machine/keys/key-rows.js';
-import { KeyTransactions } from '../../src/machine/keys/key-transaction.js';
+import { KeyTransactions, type TransactionParts } from '../../src/machine/keys/key-transaction.js';
 import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { keyValueOf } from '../../src/machine/keys/key-version.js';
 import {
@@ -31,6 +31,8 @@ class Leases {
     return this.keysOf.has(lease);
   }
 
+  dropUnused(): void {}
+
   attach(lease: number, key: ByteText): void {
     const keys = this.keysOf.get(lease);
     assert.ok(keys !== undefined && !keys.has(key), `attached to ${lease}, which has it not`);
@@ -51,11 +53,14 @@ function reported(result: KeyResult | ErrorInfo): ModelResult {
 export class Store {
   readonly leases = new Leases();
   readonly keys = new KeyValues(this.leases);
-  readonly #transactions = new KeyTransactions(this.keys, this.leases);
+  readonly #transactions = new KeyTransactions(this.keys, {
+    leases: this.leases,
+  } as unknown as TransactionParts);
 
   perform(op: KeyOp): ModelResult {
     if (op.op === 'range') return reported(this.#transactions.evaluate(op));
-    const reply = this.#transactions.apply(meta, { ...op, tag: null });
+    assert.ok(op.op !== 'acknowledge');
+    const reply = this.#transactions.write(meta, op);
     if (reply.kind === 'refused') return reported(reply.error);
     assert.ok(reply.kind === 'put' || reply.kind === 'deleted' || reply.kind === 'txn');
     assert.is(reply.revision, this.keys.revision);

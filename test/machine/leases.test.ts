@@ -83,7 +83,12 @@ class Stage {
   }
 
   #newLeases(): Leases {
-    return new Leases({ store: this, streams: { expire: () => {} } });
+    return new Leases({
+      store: this,
+      streams: { expire: () => {} },
+      groups: { release: () => {} },
+      timed: [],
+    });
   }
 }
 

@@ -52,7 +52,7 @@ test('streams are weighed some at a time, and again in the next round', () => {
   const { total, heap } = weight.now;
   assert.ok(total - bare > 100_000, `${total - bare}`);
   assert.is(heap, bare, 'typed arrays lie outside');
-  stream?.trim(10_000);
+  stream?.trim(10_000, 10_000);
   assert.is(weight.look(100), true);
   assert.is(weight.now.total, bare);
 });

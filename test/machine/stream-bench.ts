@@ -2,7 +2,8 @@
  * What tests of streams share: the commands in few words, on a machine of their own.
  */
 
-import type { AppendConditions, Reply, StreamChange } from '../../src/machine/commands/commands.js';
+import type { Reply, StreamChange } from '../../src/machine/commands/commands.js';
+import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import { Bench } from './fixtures.js';
 

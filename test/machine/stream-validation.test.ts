@@ -5,7 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { AppendConditions, StreamChange } from '../../src/machine/commands/commands.js';
+import type { StreamChange } from '../../src/machine/commands/commands.js';
+import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import { stateHash } from './state-hash.js';
 import { StreamBench, word } from './stream-bench.js';

@@ -6,12 +6,8 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type {
-  AppendConditions,
-  Command,
-  RecordPlace,
-  StreamChange,
-} from '../../src/machine/commands/commands.js';
+import type { Command, RecordPlace, StreamChange } from '../../src/machine/commands/commands.js';
+import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { MachineModel, replyWord } from '../sim/machine-model.js';

@@ -224,9 +224,9 @@ test('ten million records take less than 120 MB of index, alone and in turns', (
   assert.ok(alone.heldBytes < 1_000_000, `${alone.heldBytes}`);
   assert.ok(inTurns.heldBytes < 120_000_000, `${inTurns.heldBytes}`);
   for (const stream of [alone, inTurns]) {
-    stream.trim(records - 100);
+    stream.trim(records - 100, 2 * records);
     assert.ok(stream.heldBytes < 30_000, `${stream.heldBytes} once trimmed`);
-    stream.trim(records + 1);
+    stream.trim(records + 1, 2 * records);
     assert.is(stream.heldBytes, 0);
   }
 });

@@ -23,7 +23,12 @@ type LogEntry = { readonly term: number; readonly command: LeaseCommand | null }
 /** One server: it applies the entries of `log` when it is told to. */
 class Server {
   readonly clock = new HandClock();
-  leases = new Leases({ store: noKeys, streams: { expire: () => {} } });
+  leases = new Leases({
+    store: noKeys,
+    streams: { expire: () => {} },
+    groups: { release: () => {} },
+    timed: [],
+  });
   /** When the streams need a reading. */
   checkpointDueMillis: number | null = null;
   leaseManager: LeaseManager;

@@ -5,7 +5,7 @@
 
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../src/base/errors.js';
-import type { KeyOp, KeyValue } from '../../src/machine/commands/key-commands.js';
+import type { KeyValue, WriteOp } from '../../src/machine/commands/key-commands.js';
 import { keyValueOf } from '../../src/machine/keys/key-version.js';
 import type { Machine } from '../../src/machine/machine.js';
 import type { ClientWatches, WatchListener } from '../../src/replica/api.js';
@@ -151,7 +151,7 @@ export class WatchStage {
   }
 
   /** Applies commands as one slice: the watches learn of them together. */
-  apply(...ops: readonly Exclude<KeyOp, { readonly op: 'range' }>[]): void {
+  apply(...ops: readonly WriteOp[]): void {
     for (const op of ops) {
       const before = this.bench.machine.revision;
       this.bench.apply({ ...op, tag: null });

@@ -6,14 +6,17 @@
 
 import type {
   Append,
-  AppendConditions,
   ApplyMeta,
   ChangeStream,
   Command,
   Reply,
   SetPolicy,
 } from '../../src/machine/commands/commands.js';
-import type { Claim, KeyCommand } from '../../src/machine/commands/key-commands.js';
+import type {
+  AppendConditions,
+  Claim,
+  KeyCommand,
+} from '../../src/machine/commands/key-commands.js';
 import type {
   GrantLease,
   LeaseCommand,
@@ -91,6 +94,8 @@ export function replyWord(reply: Reply): string {
       return `leasesExpired ${reply.leases} ${reply.leaseMillis} ${reply.index} ${reply.term}`;
     case 'refused':
       return `refused ${reply.error.code} ${reply.index} ${reply.error.expected ?? ''}`;
+    default:
+      throw new Error(`the model has no reply ${reply.kind}`);
   }
 }
 
@@ -184,6 +189,9 @@ export class MachineModel {
     if (command.op === 'setPolicy') return this.#setPolicy(index, term, command);
     if (command.op === 'renewLeases' || command.op === 'expireLeases') {
       return this.#lease(index, term, command);
+    }
+    if (command.op === 'consume' || command.op === 'deleteGroup' || command.op === 'writeOnce') {
+      throw new Error(`the model has no command ${command.op}`);
     }
     const { tag } = command;
     if (tag === null) return this.#do(index, term, command);

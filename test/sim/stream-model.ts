@@ -5,11 +5,11 @@
 
 import type {
   Append,
-  AppendConditions,
   Retention,
   StreamChange,
   StreamState,
 } from '../../src/machine/commands/commands.js';
+import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import type { Index } from '../../src/raft/types.js';
 
 /** A record, trimmed or not. */

@@ -5,12 +5,8 @@
 import * as fc from 'fast-check';
 import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../src/base/errors.js';
-import type {
-  AppendConditions,
-  Command,
-  Reply,
-  StreamChange,
-} from '../../src/machine/commands/commands.js';
+import type { Command, Reply, StreamChange } from '../../src/machine/commands/commands.js';
+import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import type { Message } from '../../src/raft/messages.js';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../src/raft/types.js';

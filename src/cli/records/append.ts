@@ -93,7 +93,7 @@ class Pipeline {
     this.#asked += 1;
     const line = this.#asked;
     const { expectSeq } = this.#options;
-    const place = expectSeq === undefined ? {} : { expectSeq: expectSeq + line - 1 };
+    const place = typeof expectSeq === 'number' ? { expectSeq: expectSeq + line - 1 } : {};
     this.#client.append(record, { ...this.#options, ...place }).then(
       (result) => this.#succeeded(record, result),
       (error: unknown) => this.#failed(record, line, error),

@@ -6,6 +6,7 @@
 import { QuorateError } from '../../base/errors.js';
 import { txnOpsMax } from '../../base/limits.js';
 import {
+  type AddResult,
   type Claim,
   type DeleteRangeOp,
   type DeleteRangeResult,
@@ -19,12 +20,14 @@ import {
   sequentialKey,
   type TxnOp,
   type TxnResult,
+  type WriteOp,
 } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
 import { takes } from '../arguments.js';
 import type { DoneReply } from '../link/backlog.js';
 import type { CallOptions, Data } from '../types/calls.js';
 import type {
+  AddOptions,
   CompactResult,
   DeleteOptions,
   DeleteResult,
@@ -42,8 +45,8 @@ import type {
   Watch,
   WatchOptions,
 } from '../types/key-shapes.js';
-import { type CallLimits, strange } from './caller.js';
-import { anyRange, putOp, rangeOp, restOf, watchRequest } from './key-ops.js';
+import { type CallLimits, once, strange } from './caller.js';
+import { addOp, anyRange, putOp, rangeOp, restOf, watchRequest } from './key-ops.js';
 import { StreamCalls } from './stream-calls.js';
 
 /** Limits and consistency of a read. */
@@ -85,8 +88,20 @@ export abstract class KeyCalls extends StreamCalls {
     return this.write(() => {
       const read = takes.put.options(options);
       const op = putOp(takes.put.key(key), takes.put.value(value), read);
-      const order = fenced(conditional(op, read.expectedModRevision), read.fence);
-      return { order, options: read, result: wasPut };
+      const write = fenced(conditional(op, read.expectedModRevision), read.fence);
+      return { order: once(write, read, 'put', op.key), options: read, result: wasPut };
+    });
+  }
+
+  /** Adds to the whole number that a key contains as decimal text, and resolves with the sum. A key
+   * that does not exist counts as 0. The key keeps its lease. Rejects with CONFLICT if it contains
+   * something else. */
+  add(key: Data, amount: number, options?: AddOptions): Promise<number> {
+    return this.write(() => {
+      const read = takes.add.options(options);
+      const op = addOp(takes.add.key(key), takes.add.amount(amount), read.ttlMillis);
+      const order = once(fenced(op, read.fence), read, 'add', op.key);
+      return { order, options: read, result: wasAdded };
     });
   }
 
@@ -97,8 +112,9 @@ export abstract class KeyCalls extends StreamCalls {
     return this.write(() => {
       const read = putSequential.options(options);
       const begin = putSequential.prefix(prefix);
-      const op = putOp(begin, putSequential.value(value), { lease: read.lease, prevKv: false });
-      const order = fenced({ ...op, sequential: true }, read.fence);
+      const op = putOp(begin, putSequential.value(value), { ...read, prevKv: false });
+      const write = fenced({ ...op, sequential: true }, read.fence);
+      const order = once(write, read, 'putSequential', begin);
       return { order, options: read, result: wasSequential(begin) };
     });
   }
@@ -123,7 +139,11 @@ export abstract class KeyCalls extends StreamCalls {
     const order = fencedTransaction(txn, fence);
     if (!isReadOnly(order)) {
       const result = fence === undefined ? wasTransaction : wasFenced(txn);
-      return await this.write(() => ({ order, options: read, result }));
+      return await this.write(() => ({
+        order: once(order, read, 'txn', ''),
+        options: read,
+        result,
+      }));
     }
     // It changes nothing, so it needs no log entry.
     const question = { type: 'readKeys', op: order, consistency: read.consistency } as const;
@@ -202,10 +222,7 @@ function conditional(
 }
 
 /** The operation, done only while the fence is held; undefined: always. */
-function fenced<Op extends PutOp | DeleteRangeOp | TxnOp>(
-  op: Op,
-  fence: Claim | undefined,
-): Op | TxnOp {
+function fenced<Op extends WriteOp>(op: Op, fence: Claim | undefined): Op | TxnOp {
   if (fence === undefined) return op;
   const { key, createRevision: number } = fence;
   const compare = { key, end: null, relation: '=', target: { of: 'create', number } } as const;
@@ -246,6 +263,11 @@ function wasPut(reply: DoneReply): PutResult | QuorateError | null {
   const { createRevision, version, prevKv } = done;
   const { revision, index, term } = placeOf(reply);
   return { revision, index, term, createRevision, version, prevKv };
+}
+
+function wasAdded(reply: DoneReply): number | QuorateError | null {
+  const done = resultOf<AddResult>(reply, 'added');
+  return done === null || done instanceof QuorateError ? done : done.value;
 }
 
 function wasDeleted(reply: DoneReply): DeleteResult | QuorateError | null {
@@ -304,7 +326,7 @@ function wasCompacted(reply: DoneReply): CompactResult | null {
 }
 
 /** The result of a write, whether it had conditions or not. */
-function resultOf<Result extends PutOutcome | DeleteRangeResult>(
+function resultOf<Result extends PutOutcome | AddResult | DeleteRangeResult>(
   reply: DoneReply | KeyResult,
   kind: Result['kind'],
 ): Result | QuorateError | null {

@@ -1,10 +1,11 @@
 /**
- * Turns the arguments of key calls into operations of the state machine. Each option is here once,
+ * Turns the arguments of key calls and appends into operations of the state machine. Each option is here once,
  * with its kind. Callers may be plain JavaScript, or a line of JSON: an unknown option is refused,
  * not ignored.
  */
 
 import {
+  either,
   flag,
   type Kind,
   listOf,
@@ -20,8 +21,15 @@ import {
   wrong,
 } from '../../base/arguments.js';
 import { QuorateError } from '../../base/errors.js';
-import { keyBytesMax } from '../../base/limits.js';
+import {
+  counterMax,
+  keyBytesMax,
+  leaseTtlMillisMax,
+  recordKeyBytesMax,
+} from '../../base/limits.js';
 import type {
+  AddOp,
+  AppendOp,
   Claim,
   Compare,
   KeyOp,
@@ -32,8 +40,8 @@ import type {
   TxnOp,
 } from '../../machine/commands/key-commands.js';
 import type { WatchRequest } from '../../wire/client/client-messages.js';
-import { key, ownBytes, prefix } from '../support/bytes.js';
-import type { Data, Fence, LeaseGranted } from '../types/calls.js';
+import { key, line, ownBytes, prefix, streamName } from '../support/bytes.js';
+import type { AppendOpOptions, Data, Fence, LeaseGranted } from '../types/calls.js';
 import type {
   KeyAction,
   KeyCondition,
@@ -112,9 +120,59 @@ export const claim: Kind<Fence, Claim> = {
   },
 };
 
+/** A time to live, milliseconds. */
+export const ttl = wholeFrom(1, leaseTtlMillisMax);
+
+/** What an addition adds. */
+export const amount: Kind<number> = { ...wholeFrom(-counterMax), wants: 'a whole number' };
+
+/** The key of a record. */
+export const recordKey = line(1, recordKeyBytesMax);
+
+/** Options of an append. */
+export const appendOpOptions = {
+  stream: optional(streamName, 'log'),
+  key: stated(recordKey),
+  delayMillis: optional(wholeFrom(0, leaseTtlMillisMax), 0),
+  expectSeq: stated(
+    either(count, objectOf<{ readonly lastOfKey: number }>()({ lastOfKey: required(whole) })),
+  ),
+  fence: stated(either(count, claim)),
+  view: stated(count),
+};
+
+const appendWords = optionsOf<AppendOpOptions>()(appendOpOptions);
+
+/** The operation that appends records. */
+export function appendOp(
+  records: readonly Uint8Array[],
+  { stream, key: named, delayMillis, expectSeq, fence, view }: ReturnType<typeof appendWords>,
+): AppendOp {
+  const op: AppendOp = {
+    op: 'append',
+    stream,
+    records,
+    ...(named !== undefined && { key: named }),
+    ...(delayMillis > 0 && { delayMillis }),
+  };
+  if (expectSeq === undefined && fence === undefined && view === undefined) return op;
+  if (typeof expectSeq === 'object' && named === undefined) {
+    throw wrong('cannot have lastOfKey without the option key', 'expectSeq');
+  }
+  const conditions = {
+    ...(typeof expectSeq === 'object'
+      ? { ...expectSeq, expectSeq: null }
+      : { expectSeq: expectSeq ?? null }),
+    ...(typeof fence === 'object' ? { fence: null, claim: fence } : { fence: fence ?? null }),
+    view: view ?? null,
+  };
+  return { ...op, conditions };
+}
+
 /** Options of a put. */
 export const putOpOptions = {
   lease: stated(leaseOrKept, 0),
+  ttlMillis: stated(ttl),
   prevKv: optional(flag, false),
 };
 
@@ -142,9 +200,18 @@ export const anyRange = optionsOf<RangeOpOptions>()(rangeOpOptions)(undefined);
 export function putOp(
   written: Uint8Array,
   value: Uint8Array | null,
-  { lease: hangsOn, prevKv }: { readonly lease: number | null; readonly prevKv: boolean },
+  words: Pick<PutOp, 'lease' | 'prevKv'> & { readonly ttlMillis: number | undefined },
 ): PutOp {
-  return { op: 'put', key: written, value, lease: hangsOn, prevKv };
+  const { ttlMillis, prevKv } = words;
+  const op = { op: 'put', key: written, value, lease: words.lease, prevKv } as const;
+  if (ttlMillis === undefined) return op;
+  if (words.lease !== 0) throw wrong('cannot be given together with lease', 'ttlMillis');
+  return { ...op, ttlMillis };
+}
+
+/** The operation that adds to a number. */
+export function addOp(written: Uint8Array, added: number, ttlMillis: number | undefined): AddOp {
+  return { op: 'add', key: written, amount: added, ...(ttlMillis !== undefined && { ttlMillis }) };
 }
 
 /** The operation that reads keys. */
@@ -208,6 +275,12 @@ const put = objectOf<ActionOf<'put'>>()({
   sequential: optional(flag, false),
   ...putOpOptions,
 });
+const addition = objectOf<ActionOf<'add'>>()({
+  add: required(key),
+  amount: required(amount),
+  ttlMillis: stated(ttl),
+});
+const append = objectOf<ActionOf<'append'>>()({ append: required(ownBytes), ...appendOpOptions });
 const deletion = objectOf<ActionOf<'delete'>>()({ delete: required(keys), ...deleteOpOptions });
 const range = objectOf<ActionOf<'range'>>()({ range: required(keys), ...rangeOpOptions });
 const nested = objectOf<ActionOf<'txn'>>()({
@@ -233,6 +306,14 @@ const operations: Readonly<Record<string, (action: unknown) => KeyOp | undefined
     const read = range.read(action);
     return read && rangeOp(read.range, read);
   },
+  add: (action) => {
+    const read = addition.read(action);
+    return read && addOp(read.add, read.amount, read.ttlMillis);
+  },
+  append: (action) => {
+    const read = append.read(action);
+    return read && appendOp([read.append], read);
+  },
   txn: (action) => nested.read(action)?.txn,
 };
 
@@ -244,6 +325,9 @@ const action: Kind<KeyAction, KeyOp> = {
     return name === undefined ? undefined : operations[name]?.(given);
   },
 };
+
+/** The operations of one branch. */
+export const actions = listOf(action);
 
 /** A condition on a number or a value. */
 function request<In, Out>(
@@ -302,8 +386,8 @@ const compares: Kind<KeyCondition, readonly Compare[]> = {
 
 const words = objectOf<Transaction>()({
   if: stated(listOf(compares), []),
-  do: optional(listOf(action), []),
-  else: optional(listOf(action), []),
+  do: optional(actions, []),
+  else: optional(actions, []),
 });
 
 /** How deep the transaction being read is nested. */

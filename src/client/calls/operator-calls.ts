@@ -25,7 +25,7 @@ import { takes } from '../arguments.js';
 import type { Question } from '../link/requests.js';
 import type { BackupOptions, CallOptions, RemoveOptions } from '../types/calls.js';
 import { type CallLimits, strange } from './caller.js';
-import { LockCalls } from './lock-calls.js';
+import { GroupCalls } from './group-calls.js';
 
 /** A backup made by a server. */
 export interface ServerBackup {
@@ -37,7 +37,7 @@ export interface ServerBackup {
 type ReadOptions = ReturnType<typeof takes.backup.options>;
 
 /** Calls about the cluster itself. */
-export abstract class OperatorCalls extends LockCalls {
+export abstract class OperatorCalls extends GroupCalls {
   /** The state of the cluster, as the server in use sees it. Works without a leader. */
   async status(options?: CallOptions): Promise<ClusterStatus> {
     const limits = takes.status.options(options);

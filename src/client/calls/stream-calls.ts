@@ -4,12 +4,8 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import type {
-  AppendConditions,
-  StreamChange,
-  StreamState,
-} from '../../machine/commands/commands.js';
-import type { ReadRange } from '../../wire/client/client-messages.js';
+import type { StreamChange, StreamState } from '../../machine/commands/commands.js';
+import type { PrefixRecord, ReadRange } from '../../wire/client/client-messages.js';
 import { takes } from '../arguments.js';
 import type { DoneReply } from '../link/backlog.js';
 import { copied } from '../support/bytes.js';
@@ -30,7 +26,8 @@ import type {
   StreamsOptions,
   StreamsResult,
 } from '../types/calls.js';
-import { Caller } from './caller.js';
+import { Caller, once } from './caller.js';
+import { appendOp } from './key-ops.js';
 
 /** A larger record gets a command of its own: sharing would save nothing, and an error of its size
  * must not affect other records. */
@@ -44,12 +41,10 @@ export abstract class StreamCalls extends Caller {
       const record = takes.append.data(data);
       const read = takes.append.options(options);
       const { stream } = read;
-      const conditions = conditionsOf(read);
-      // With conditions it gets a command of its own, so that it fails alone.
-      const mayShare = conditions === null && record.length <= sharedRecordBytesMax;
-      const order = mayShare
-        ? ({ op: 'record', stream, record: record === data ? copied(record) : record } as const)
-        : appendOrder(stream, [record], conditions);
+      const order =
+        record.length <= sharedRecordBytesMax && mayShare(read)
+          ? ({ op: 'record', stream, record: record === data ? copied(record) : record } as const)
+          : once(appendOp([record], read), read, 'append', stream);
       return { order, options: read, result: appended };
     });
   }
@@ -59,7 +54,7 @@ export abstract class StreamCalls extends Caller {
     return this.write(() => {
       const records = takes.appendBatch.batch(batch);
       const read = takes.appendBatch.options(options);
-      const order = appendOrder(read.stream, records, conditionsOf(read));
+      const order = once(appendOp(records, read), read, 'append', read.stream);
       return { order, options: read, result: appendedBatch };
     });
   }
@@ -78,10 +73,22 @@ export abstract class StreamCalls extends Caller {
   /** Returns the records of a stream, existing and future ones, until the loop ends. Throws TRIMMED
    * if the next record was trimmed: none is skipped silently. Throws OVERLOADED if this client
    * follows too many streams; `hints.expected` is the limit. */
+  follow(options?: FollowOptions & { readonly prefix?: never }): StreamFollow;
+  /** The same for all streams whose names begin with `prefix`, also future ones, in the order in
+   * which the records were appended. It counts as one follow. */
+  follow(options: FollowOptions & { readonly prefix: string }): StreamFollow<PrefixRecord>;
+  /** Either of the two. */
+  follow(options?: FollowOptions): StreamFollow;
   follow(options?: FollowOptions): StreamFollow {
-    const { stream, from, signal } = takes.follow.options(options);
+    const { stream, from, key, prefix, after, signal } = takes.follow.options(options);
+    const others = prefix === undefined ? after : (stream ?? from ?? key);
+    if (others !== undefined) {
+      const message = 'follow a stream (stream, from, key) or a prefix (prefix, after), not both';
+      throw new QuorateError('BAD_REQUEST', message);
+    }
     this.begin();
-    return this.core.follows.start({ stream, fromSeq: from, signal });
+    if (prefix !== undefined) return this.core.follows.startPrefix({ prefix, after, signal });
+    return this.core.follows.start({ stream: stream ?? 'log', fromSeq: from ?? 0, key, signal });
   }
 
   /** The state of a stream: its ends, views, fence and retention. Rejects with NOT_FOUND. */
@@ -148,43 +155,33 @@ export abstract class StreamCalls extends Caller {
   }
 }
 
-type Conditions = Pick<ReturnType<typeof takes.append.options>, 'expectSeq' | 'fence' | 'view'>;
-
-/** The conditions of an append; null if it has none. */
-function conditionsOf({ expectSeq, fence, view }: Conditions): AppendConditions | null {
-  if (expectSeq === undefined && fence === undefined && view === undefined) return null;
-  const numbers = { expectSeq: expectSeq ?? null, view: view ?? null };
-  if (typeof fence !== 'object') return { ...numbers, fence: fence ?? null };
-  return { ...numbers, fence: null, claim: fence };
-}
-
-function appendOrder(
-  stream: string,
-  records: readonly Uint8Array[],
-  conditions: AppendConditions | null,
-) {
-  const order = { op: 'append', stream, records } as const;
-  return conditions === null ? order : { ...order, conditions };
+/** Whether a record may share a command with others: not if it can fail alone, or has options that
+ * count for a whole command. */
+function mayShare(read: ReturnType<typeof takes.append.options>): boolean {
+  const { expectSeq, fence, view, key, idempotencyKey, delayMillis } = read;
+  return (expectSeq ?? fence ?? view ?? key ?? idempotencyKey) === undefined && delayMillis === 0;
 }
 
 /** The options that select the records of a read. */
 interface ReadWords {
   readonly from: number | undefined;
   readonly since: number | undefined;
+  readonly key: string | undefined;
   readonly backwards: boolean;
   readonly limit: number;
   readonly bytesMax: number;
 }
 
 /** The range that the options select. @throws QuorateError BAD_REQUEST if they contradict. */
-function rangeOf({ from, since, backwards, limit, bytesMax }: ReadWords): ReadRange {
-  if (since === undefined) return { from: { seq: from ?? 0 }, backwards, limit, bytesMax };
+function rangeOf({ from, since, key, backwards, limit, bytesMax }: ReadWords): ReadRange {
+  const how = { backwards, limit, bytesMax, ...(key !== undefined && { key }) };
+  if (since === undefined) return { from: { seq: from ?? 0 }, ...how };
   if (from !== undefined) {
     throw new QuorateError('BAD_REQUEST', 'give a sequence or a time to read from, not both');
   }
   // Times of records are whole milliseconds, never before 1970.
   const timeMillis = Math.max(0, Math.ceil(since));
-  return { from: { timeMillis }, backwards, limit, bytesMax };
+  return { from: { timeMillis }, ...how };
 }
 
 /** The result for one record; null for a reply of another kind. The same applies below. */

@@ -1,20 +1,22 @@
 /**
- * Follows a stream from a sequence on, across connections and servers. The grant depends on the
+ * Follows a stream, or all streams with a prefix, across connections and servers. The grant depends on the
  * size of the records. Invariant: no record is skipped. After a loss, the follow continues behind
  * the last record received. It ends with TRIMMED if the server does not keep that place any more,
  * or if a cluster that replaced the former one has lost records that the follow received.
  */
 
 import { QuorateError } from '../../base/errors.js';
+import type { GroupName } from '../../machine/commands/group-commands.js';
 import type {
   ClientReply,
   ClientRequest,
   FollowOrigin,
+  PrefixPosition,
+  PrefixRecord,
   StreamRecord,
 } from '../../wire/client/client-messages.js';
 import type { ClusterMove } from '../link/cluster-binding.js';
-import { requestFault } from '../link/requests.js';
-import type { StreamFollow } from '../types/calls.js';
+import type { RecordPosition, StreamFollow } from '../types/calls.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';
 
 const creditRecordsFirst = 64;
@@ -28,11 +30,22 @@ interface FollowPlan {
   readonly stream: string;
   /** 0: the first record that is kept. */
   readonly fromSeq: number;
+  readonly key: string | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
-/** All follows of a client. */
-export class Follows extends Readers<Follow> {
+/** The same for all streams with a prefix. */
+interface PrefixPlan {
+  readonly prefix: string;
+  readonly after: RecordPosition | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+type Open = Follow | PrefixFollow | GroupWait;
+type Ended = (gone: Open) => void;
+
+/** All follows of a client, and its consumers that wait for a record. */
+export class Follows extends Readers<Open> {
   readonly #deps: ReaderDeps;
 
   constructor(deps: ReaderDeps) {
@@ -40,88 +53,58 @@ export class Follows extends Readers<Follow> {
     this.#deps = deps;
   }
 
-  /** Starts a follow. @throws QuorateError if the request cannot be encoded. */
   start(plan: FollowPlan): StreamFollow {
-    const { stream, fromSeq } = plan;
-    const fault = requestFault({ type: 'follow', stream, fromSeq, credit: 1 });
-    if (fault) throw fault;
-    const follow = new Follow(plan, this.#deps, this.ended);
-    if (follow.isOpen) this.open.add(follow);
-    follow.ask();
-    return follow;
+    return this.#started(new Follow(plan, this.#deps, this.ended));
+  }
+
+  startPrefix(plan: PrefixPlan): StreamFollow<PrefixRecord> {
+    return this.#started(new PrefixFollow(plan, this.#deps, this.ended));
+  }
+
+  /** Calls `then` once: when the group may have a record, or with an error.
+   * @returns a function that cancels the wait. */
+  awaitGroup(group: GroupName, then: (error?: unknown) => void): () => void {
+    const wait = this.#started(new GroupWait(group, this.#deps, this.ended));
+    wait.next().then(({ done }) => {
+      wait.close();
+      if (done !== true) then();
+    }, then);
+    return () => wait.close();
   }
 
   /** The client has moved to another cluster. */
   moved(move: ClusterMove): void {
     for (const follow of this.open) follow.moved(move);
   }
+
+  #started<Started extends Open>(reader: Started): Started {
+    if (reader.isOpen) this.open.add(reader);
+    reader.ask();
+    return reader;
+  }
 }
 
-class Follow extends Reader<StreamRecord> implements StreamFollow {
-  readonly #stream: string;
-  /** 0 until the server has reported the first record that it keeps. */
-  #nextSeq: number;
-  /** The log entry of the last record received. */
-  #last: Omit<FollowOrigin, 'sharedIndex'> = { index: 0, term: 0, timeMillis: 0 };
-  /** If the records came from other clusters: the last log entry that those have in common with
-   * this one. Null: they came from this cluster, as far as is known. */
-  #sharedIndex: number | null = null;
+/** Grants as many records as fit into `creditBytes`. */
+abstract class RecordsReader<Item extends StreamRecord> extends Reader<Item> {
   /** Records that the server may still send. */
   #granted = 0;
   #creditTarget = creditRecordsFirst;
   #meanBytes = 0;
 
-  constructor(
-    { stream, fromSeq, signal }: FollowPlan,
-    deps: ReaderDeps,
-    ended: (gone: Follow) => void,
-  ) {
-    super(deps, signal, ended);
-    this.#stream = stream;
-    this.#nextSeq = fromSeq;
-  }
-
-  /** The new cluster's servers find out which of the records received they have. */
-  moved({ reason, sharedIndex }: ClusterMove): void {
-    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
-    else if (this.#nextSeq > 1) {
-      this.#sharedIndex = Math.min(sharedIndex, this.#sharedIndex ?? sharedIndex);
-    }
-  }
-
-  protected question(id: number): ClientRequest {
+  /** The credit of a new request. */
+  protected firstCredit(): number {
     this.#granted = Math.max(1, this.#creditTarget - this.length);
-    const sharedIndex = this.#sharedIndex;
-    return {
-      type: 'follow',
-      id,
-      stream: this.#stream,
-      fromSeq: this.#nextSeq,
-      ...(sharedIndex !== null && { origin: { ...this.#last, sharedIndex } }),
-      credit: this.#granted,
-    };
+    return this.#granted;
   }
 
-  protected take(reply: ClientReply): void {
-    if (reply.type !== 'records') return;
-    const { records } = reply;
-    this.#sharedIndex = null;
-    this.#granted = Math.max(0, this.#granted - records.length);
+  /** Gives records to the program. @param sent how many the server has sent for them */
+  protected giveAll(records: readonly Item[], sent: number): void {
+    this.#granted = Math.max(0, this.#granted - sent);
     for (const record of records) {
-      // A duplicate: an answer arrived after the request was repeated.
-      if (record.seq < this.#nextSeq) continue;
-      this.#nextSeq = record.seq + 1;
       this.#meanBytes += (record.data.length - this.#meanBytes) / 16;
       this.give(record);
     }
-    const last = records.at(-1);
-    if (last !== undefined) {
-      const { index, term, timeMillis } = last;
-      this.#last = { index, term, timeMillis };
-    }
     this.grantMore();
-    // From now on this follow has a position in the stream, even without a record.
-    if (this.#nextSeq === 0) this.#nextSeq = reply.nextSeq;
   }
 
   /** Grants more when half of the target is used up. */
@@ -135,4 +118,119 @@ class Follow extends Reader<StreamRecord> implements StreamFollow {
     this.#granted += records;
     this.grant(records);
   }
+}
+
+class Follow extends RecordsReader<StreamRecord> {
+  readonly #plan: FollowPlan;
+  /** 0 until the server has reported the first record that it keeps. */
+  #nextSeq: number;
+  /** The log entry of the last record received. */
+  #last: Omit<FollowOrigin, 'sharedIndex'> = { index: 0, term: 0, timeMillis: 0 };
+  /** If the records came from other clusters: the last log entry that those have in common with
+   * this one. Null: they came from this cluster, as far as is known. */
+  #sharedIndex: number | null = null;
+
+  constructor(plan: FollowPlan, deps: ReaderDeps, ended: Ended) {
+    super(deps, plan.signal, ended);
+    this.#plan = plan;
+    this.#nextSeq = plan.fromSeq;
+  }
+
+  /** The new cluster's servers find out which of the records received they have. */
+  moved({ reason, sharedIndex }: ClusterMove): void {
+    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
+    else if (this.#nextSeq > 1) {
+      this.#sharedIndex = Math.min(sharedIndex, this.#sharedIndex ?? sharedIndex);
+    }
+  }
+
+  protected question(id: number): ClientRequest {
+    const { stream, key } = this.#plan;
+    const sharedIndex = this.#sharedIndex;
+    return {
+      type: 'follow',
+      id,
+      stream,
+      fromSeq: this.#nextSeq,
+      ...(sharedIndex !== null && { origin: { ...this.#last, sharedIndex } }),
+      ...(key !== undefined && { key }),
+      credit: this.firstCredit(),
+    };
+  }
+
+  protected take(reply: ClientReply): void {
+    if (reply.type !== 'records') return;
+    const { records } = reply;
+    this.#sharedIndex = null;
+    // Drops duplicates: an answer may arrive after the request was repeated.
+    const fresh = records.filter(({ seq }) => seq >= this.#nextSeq);
+    const last = records.at(-1);
+    // An answer without records reports the position.
+    this.#nextSeq = Math.max(this.#nextSeq, last === undefined ? reply.nextSeq : last.seq + 1);
+    if (last !== undefined) {
+      const { index, term, timeMillis } = last;
+      this.#last = { index, term, timeMillis };
+    }
+    this.giveAll(fresh, records.length);
+  }
+}
+
+class PrefixFollow extends RecordsReader<PrefixRecord> {
+  readonly #prefix: string;
+  #position: PrefixPosition;
+
+  constructor({ prefix, after, signal }: PrefixPlan, deps: ReaderDeps, ended: Ended) {
+    super(deps, signal, ended);
+    this.#prefix = prefix;
+    const first = { index: 0, stream: '', seq: 0, beganAt: null };
+    this.#position = after === undefined ? first : { ...after, beganAt: 0 };
+  }
+
+  /** It continues if both clusters have the log up to its position. */
+  moved({ reason, sharedIndex }: ClusterMove): void {
+    const { index, beganAt } = this.#position;
+    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
+    else if (index > sharedIndex) {
+      const message = `${reason}; records after log entry ${sharedIndex} are lost: discard them`;
+      this.fail(new QuorateError('TRIMMED', message));
+    } else if (beganAt !== null) {
+      this.#position = { ...this.#position, beganAt: Math.min(beganAt, sharedIndex) };
+    }
+  }
+
+  protected question(id: number): ClientRequest {
+    const credit = this.firstCredit();
+    return { type: 'followPrefix', id, prefix: this.#prefix, position: this.#position, credit };
+  }
+
+  protected take(reply: ClientReply): void {
+    if (reply.type !== 'prefixRecords') return;
+    const { records, beganAt } = reply;
+    const { index, stream, seq } = records.at(-1) ?? this.#position;
+    this.#position = { index, stream, seq, beganAt };
+    this.giveAll(records, records.length);
+  }
+}
+
+/** Has one item: the group may have a record. */
+class GroupWait extends Reader<true> {
+  readonly #group: GroupName;
+
+  constructor(group: GroupName, deps: ReaderDeps, ended: Ended) {
+    super(deps, undefined, ended);
+    this.#group = group;
+  }
+
+  /** The consumer loses its lease, and ends the wait itself. */
+  moved(): void {}
+
+  protected question(id: number): ClientRequest {
+    return { type: 'awaitGroup', id, ...this.#group };
+  }
+
+  protected take(): void {
+    this.give(true);
+  }
+
+  protected grantMore(): void {}
 }

@@ -6,7 +6,9 @@
 
 import { type Kind, wrong } from '../../base/arguments.js';
 import { QuorateError } from '../../base/errors.js';
-import { commandBytesMax, keyBytesMax } from '../../base/limits.js';
+import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../base/limits.js';
+import { isOneLine } from '../../base/one-line.js';
+import { utf8Length } from '../../base/utf8.js';
 import type { Data } from '../types/calls.js';
 
 /** Copies share buffers of this size, because an array of its own costs a microsecond. The buffers
@@ -58,6 +60,26 @@ export const key = keyFrom(1);
 
 /** The beginning of keys, or of a range of them. */
 export const prefix = keyFrom(0);
+
+/** One line of text. */
+export function line(least: number, most: number): Kind<string> {
+  return {
+    wants: 'text',
+    read: (text) => {
+      if (typeof text !== 'string') return undefined;
+      // No character has less than a byte: very long text is refused without counting.
+      const length = text.length > most ? text.length : utf8Length(text);
+      if (length < least || length > most) {
+        throw wrong(`must have ${least} to ${most} bytes, not ${length}`);
+      }
+      if (isOneLine(text)) return text;
+      throw wrong('must be one line of whole characters');
+    },
+  };
+}
+
+/** The name of a stream or a consumer group. */
+export const streamName = line(1, streamNameBytesMax);
 
 /** Copies an array. */
 export function copied(array: Uint8Array): Uint8Array {

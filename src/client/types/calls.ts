@@ -36,11 +36,33 @@ export interface StreamOptions extends CallOptions {
   readonly stream?: string | undefined;
 }
 
-/** Options of appends. If a condition does not hold, nothing is appended. */
-export interface AppendOptions extends StreamOptions {
-  /** The sequence that the (first) record must get. Otherwise CONFLICT; `hints.expected` is the one
-   * that it would have got. */
-  readonly expectSeq?: number;
+/** Options that make a write safe to repeat, also by another process or after a restart. */
+export interface IdempotencyOptions {
+  /** Text of 1 to 255 bytes. If the same kind of write to the same stream or key has succeeded with
+   * it before, nothing is written, and the call returns the result of that write. */
+  readonly idempotencyKey?: string;
+  /** How long the cluster remembers the idempotency key, milliseconds. @default 24 hours */
+  readonly idempotencyMillis?: number | undefined;
+}
+
+/** Options of `append` and `appendBatch`. */
+export interface AppendOptions extends CallOptions, AppendOpOptions, IdempotencyOptions {}
+
+/** Options of an append, also within a transaction. If a condition does not hold, nothing is
+ * appended. */
+export interface AppendOpOptions {
+  /** Name of the stream. @default 'log' */
+  readonly stream?: string | undefined;
+  /** The entity that the records belong to: text of 1 to 255 bytes. You can read and follow the
+   * records of one key. */
+  readonly key?: string;
+  /** Consumer groups get the records only after this time, milliseconds. Reads and follows see them
+   * at once. @default 0 */
+  readonly delayMillis?: number | undefined;
+  /** The sequence that the (first) record must get. Or `{ lastOfKey }`: the sequence of the last
+   * kept record with this `key`, 0 if there is none. Otherwise CONFLICT; `hints.expected` is the
+   * number that would have been right. */
+  readonly expectSeq?: number | { readonly lastOfKey: number };
   /** A lock or leadership that the writer holds: FENCED after it is lost. Or a number chosen by the
    * writer, at least 1: FENCED after a greater one was used on the stream; `hints.expected` is the
    * greatest. */
@@ -82,6 +104,8 @@ export interface ReadOptions extends StreamReadOptions {
   /** Instead of `from`: start at the first record appended at or after this time (the leader's
    * clock, milliseconds since 1970), or with `backwards` at the last one before it. */
   readonly since?: Date | number | undefined;
+  /** Read only the records with this key. @default all */
+  readonly key?: string;
   /** Read towards the first record, in descending order. @default false */
   readonly backwards?: boolean | undefined;
   /** Maximum number of records. @default 1000 */
@@ -107,17 +131,30 @@ export interface FollowOptions {
   readonly stream?: string | undefined;
   /** First sequence to read. @default the first that is kept */
   readonly from?: number | undefined;
+  /** Follow only the records with this key. @default all */
+  readonly key?: string;
+  /** Instead of the options above: follow all streams whose names begin with this. */
+  readonly prefix?: string;
+  /** With `prefix`: continue after this record. @default begin with the first that are kept */
+  readonly after?: RecordPosition | undefined;
   /** Ends the iteration with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Identifies a record among those of several streams. */
+export interface RecordPosition {
+  readonly index: number;
+  readonly stream: string;
+  readonly seq: number;
+}
+
 /** The records of a stream as an async iterator: in order, each once, until the loop ends.
  * `return`, or the end of an `await using` block, ends it too. */
-export interface StreamFollow
-  extends AsyncIterableIterator<StreamRecord, undefined>,
+export interface StreamFollow<Item = StreamRecord>
+  extends AsyncIterableIterator<Item, undefined>,
     AsyncDisposable {
   /** Ends the iteration; a pending `next` resolves as done. */
-  return(): Promise<IteratorResult<StreamRecord, undefined>>;
+  return(): Promise<IteratorResult<Item, undefined>>;
 }
 
 /** Options of `streams`. */

@@ -5,7 +5,14 @@
 
 import type { KeyResult, KeyValue, SortTarget } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
-import type { CallOptions, Data, Fence, LeaseGranted } from './calls.js';
+import type {
+  AppendOpOptions,
+  CallOptions,
+  Data,
+  Fence,
+  IdempotencyOptions,
+  LeaseGranted,
+} from './calls.js';
 
 /** Selects keys: one key; all keys with `prefix`; or the keys from `from` up to `to`, without `to`
  * itself (omitted: up to the last key). Results are in byte order. */
@@ -16,6 +23,9 @@ export interface PutOpOptions {
   /** The lease to attach the key to, or its number: the key is deleted with the lease. 'keep' keeps
    * the current one; NOT_FOUND if the key does not exist. @default 0: the key loses its lease */
   readonly lease?: LeaseGranted | number | 'keep';
+  /** Instead of `lease`: the key is deleted after this time, milliseconds, unless it is written
+   * again. */
+  readonly ttlMillis?: number;
   /** Also return the previous key and value. @default false */
   readonly prevKv?: boolean | undefined;
 }
@@ -62,12 +72,26 @@ export interface KeyConditionOption {
 }
 
 /** Options of `put`. */
-export interface PutOptions extends CallOptions, PutOpOptions, KeyConditionOption, FenceOption {}
+export interface PutOptions
+  extends CallOptions,
+    PutOpOptions,
+    KeyConditionOption,
+    FenceOption,
+    IdempotencyOptions {}
+
+/** Options of `add`. */
+export interface AddOptions extends CallOptions, FenceOption, IdempotencyOptions {
+  /** If this call creates the key, the key is deleted after this time, milliseconds. Later additions
+   * do not extend it. */
+  readonly ttlMillis?: number;
+}
 
 /** Options of `putSequential`. */
-export interface SequentialOptions extends CallOptions, FenceOption {
+export interface SequentialOptions extends CallOptions, FenceOption, IdempotencyOptions {
   /** The lease that the key is deleted with, or its number. @default 0, none */
   readonly lease?: LeaseGranted | number;
+  /** Instead of `lease`: the key is deleted after this time, milliseconds. */
+  readonly ttlMillis?: number;
 }
 
 /** Options of `delete`. `expectedModRevision` is for a single key. */
@@ -152,13 +176,17 @@ export interface KeyCondition {
 }
 
 /** An operation of a transaction. `value: null` keeps the value. A `sequential` put creates a key
- * like `putSequential`; the key ends in the revision of the transaction. */
+ * like `putSequential`; the key ends in the revision of the transaction. The conditions of an
+ * `append` see the streams as they were before the transaction; if one does not hold, the whole
+ * transaction fails. All appends to one stream must be in the same branch. */
 export type KeyAction =
   | ({
       readonly put: Data;
       readonly value: Data | null;
       readonly sequential?: boolean | undefined;
     } & PutOpOptions)
+  | { readonly add: Data; readonly amount: number; readonly ttlMillis?: number }
+  | ({ readonly append: Data } & AppendOpOptions)
   | ({ readonly delete: Keys } & DeleteOpOptions)
   | ({ readonly range: Keys } & RangeOpOptions)
   | { readonly txn: Transaction };
@@ -171,7 +199,7 @@ export interface Transaction {
 }
 
 /** Options of `txn`. */
-export interface TransactionOptions extends CallOptions, FenceOption {
+export interface TransactionOptions extends CallOptions, FenceOption, IdempotencyOptions {
   /** For a transaction that only reads. @default 'linearizable' */
   readonly consistency?: Consistency | undefined;
 }

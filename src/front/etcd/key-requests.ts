@@ -2,6 +2,7 @@
  * Translates requests and responses of etcd's KV service to operations of the store, and back.
  */
 
+import { assert } from '../../base/assert.js';
 import { counterMax } from '../../base/limits.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Writable } from '../../grpc/protobuf.js';
@@ -239,6 +240,7 @@ class TxnResponses {
       case 'deleted':
         return { response_delete_range: { header, ...deleteRangeResponse(result) } };
       default:
+        assert(result.kind === 'range', 'etcd has no other operations');
         return { response_range: { header, ...rangeResponse(result) } };
     }
   }

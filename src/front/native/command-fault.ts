@@ -6,7 +6,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Command } from '../../machine/commands/commands.js';
-import type { KeyOp } from '../../machine/commands/key-commands.js';
+import { leavesOf } from '../../machine/commands/key-commands.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 
@@ -40,20 +40,16 @@ export function commandFault(bytes: Uint8Array, recordBytesMax: number): ErrorIn
   return { code: 'TOO_LARGE', message };
 }
 
+/** The size of the largest record or value. */
 function largestPart(command: Command): number {
-  if (command.op === 'put' || command.op === 'txn') return largestValue(command);
-  if (command.op !== 'append') return 0;
+  const write = command.op === 'writeOnce' ? command.write : command;
+  if (write.op !== 'put' && write.op !== 'txn' && write.op !== 'append') return 0;
   let largest = 0;
-  for (const record of command.records) largest = Math.max(largest, record.length);
+  // The recursion is limited, because deeper transactions cannot be decoded.
+  for (const op of leavesOf(write)) {
+    if (op.op === 'put') largest = Math.max(largest, op.value?.length ?? 0);
+    if (op.op === 'append')
+      for (const { length } of op.records) largest = Math.max(largest, length);
+  }
   return largest;
-}
-
-/** The recursion is limited, because deeper transactions cannot be decoded. */
-function largestValue(op: KeyOp): number {
-  if (op.op === 'put') return op.value?.length ?? 0;
-  if (op.op !== 'txn') return 0;
-  return [...op.success, ...op.failure].reduce(
-    (most, each) => Math.max(most, largestValue(each)),
-    0,
-  );
 }

@@ -1,5 +1,5 @@
 /**
- * All follows of one client. They take turns at reading. Otherwise a client that comes from a lost
+ * All follows of one client, and its consumers that wait for a record. The follows take turns at reading. Otherwise a client that comes from a lost
  * server with a thousand follows would make this one hold a thousand answers at once.
  *
  * Invariant: a follow that had to wait is pumped later, after another one has read or by `drained`.
@@ -7,8 +7,18 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { batchRecordsMax, counterMax } from '../../base/limits.js';
-import type { Outcome, RecordsRead, ReplicaApi } from '../../replica/api.js';
-import type { ClientRequest, FollowOrigin } from '../../wire/client/client-messages.js';
+import type {
+  Outcome,
+  PrefixCursor,
+  PrefixRead,
+  RecordsRead,
+  ReplicaApi,
+} from '../../replica/api.js';
+import type {
+  ClientReply,
+  ClientRequest,
+  FollowOrigin,
+} from '../../wire/client/client-messages.js';
 
 /** Maximum number of follows of one client that read at once. An answer may have 2 MiB. */
 const readingMax = 16;
@@ -17,18 +27,27 @@ const readingMax = 16;
 export interface FollowsEvents {
   /** Whether records could be sent now. If not, `drained` is called when they can. */
   mayProduce(): boolean;
-  produced(id: number, read: RecordsRead): void;
+  produced(reply: ClientReply): void;
   /** A follow has ended, or could not begin. */
   refused(id: number, error: ErrorInfo): void;
 }
 
+/** The requests that stay open here. */
+export type FollowRequest = Extract<
+  ClientRequest,
+  { type: 'follow' | 'followPrefix' | 'awaitGroup' }
+>;
+
+/** An open request. */
+type Open = Pick<Follow, 'start' | 'grant' | 'stop' | 'pump'>;
+
 export class Follows {
   readonly #replica: ReplicaApi;
   readonly #events: FollowsEvents;
-  readonly #byId = new Map<number, Follow>();
+  readonly #byId = new Map<number, Open>();
   #reading = 0;
   /** Follows that wait for their turn, the longest wait first. */
-  readonly #waiting = new Set<Follow>();
+  readonly #waiting = new Set<Open>();
 
   constructor(replica: ReplicaApi, events: FollowsEvents) {
     this.#replica = replica;
@@ -39,17 +58,17 @@ export class Follows {
     return this.#byId.size;
   }
 
-  begin(request: Extract<ClientRequest, { type: 'follow' }>): void {
+  begin(request: FollowRequest): void {
     const { id } = request;
     if (this.#byId.has(id)) {
       const message = `id ${id} follows a stream already`;
       this.#events.refused(id, { code: 'BAD_REQUEST', message });
       return;
     }
-    const follow: Follow = new Follow(request, this.#replica, {
+    const follow: Open = opened(request, this.#replica, {
       mayRead: () => this.#mayRead(follow),
       hasRead: () => this.#hasRead(),
-      produced: (read) => this.#events.produced(id, read),
+      produced: (reply) => this.#events.produced(reply),
       failed: (error) => {
         this.#byId.delete(id);
         this.#events.refused(id, error);
@@ -80,7 +99,7 @@ export class Follows {
     this.#byId.clear();
   }
 
-  #mayRead(follow: Follow): boolean {
+  #mayRead(follow: Open): boolean {
     if (!this.#events.mayProduce()) return false;
     if (this.#reading >= readingMax) {
       this.#waiting.add(follow);
@@ -109,52 +128,47 @@ export interface FollowEvents {
   mayRead(): boolean;
   /** A read has ended. */
   hasRead(): void;
-  produced(read: RecordsRead): void;
+  produced(reply: ClientReply): void;
   /** The follow has ended. */
   failed(error: ErrorInfo): void;
 }
 
-/** One client's follow of one stream. It reads existing records, waits for more, sends no more than
- * it was granted, and reads ahead by one answer only. Invariant: records are sent in order, each
- * once, none skipped. The next read starts behind the last record sent. If that position was
- * trimmed meanwhile, the follow fails with TRIMMED. It also fails if the client has records that
- * were lost when this cluster replaced another one. A follow from the first record kept reports its
- * position at once, so that it has one before there is a record. */
-export class Follow {
-  readonly #stream: string;
-  readonly #replica: ReplicaApi;
-  readonly #events: FollowEvents;
-  readonly #origin: FollowOrigin | undefined;
-  /** 0: from the first record kept, which the first read finds. */
-  #nextSeq: number;
+function opened(request: FollowRequest, replica: ReplicaApi, events: FollowEvents): Open {
+  if (request.type === 'follow') return new StreamFollow(request, replica, events);
+  if (request.type === 'followPrefix') return new PrefixFollow(request, replica, events);
+  let cancel = (): void => {};
+  const wake = (): void => events.produced({ type: 'deliverable', id: request.id });
+  return {
+    start: () => {
+      cancel = replica.onDeliverable(request, wake);
+    },
+    stop: () => cancel(),
+    grant: () => {},
+    pump: () => {},
+  };
+}
+
+/** A follow reads existing records, waits for more, sends no more than it was granted, and reads
+ * ahead by one answer only. Invariant: records are sent in order, each once, none skipped. */
+abstract class Follow<Read extends Pick<RecordsRead, 'records'> = RecordsRead> {
+  protected readonly events: FollowEvents;
+  protected isReading = false;
+  protected isOver = false;
   #credit: number;
-  #isReading = false;
-  /** The stream may have grown since the last read began. */
+  /** There may be more records than the last read has found. */
   #hasMore = true;
-  #isOver = false;
-  #unsubscribe: () => void = () => {};
 
-  constructor(
-    request: Extract<ClientRequest, { type: 'follow' }>,
-    replica: ReplicaApi,
-    events: FollowEvents,
-  ) {
-    this.#stream = request.stream;
-    this.#nextSeq = request.fromSeq;
-    this.#credit = request.credit;
-    this.#origin = request.origin;
-    this.#replica = replica;
-    this.#events = events;
+  constructor(credit: number, events: FollowEvents) {
+    this.#credit = credit;
+    this.events = events;
   }
 
-  start(): void {
-    this.#unsubscribe = this.#replica.onAppended(this.#stream, () => {
-      this.#hasMore = true;
-      this.pump();
-    });
-    if (this.#origin === undefined) this.pump();
-    else this.#compare(this.#origin);
-  }
+  abstract start(): void;
+
+  protected abstract read(limit: number, answer: (outcome: Outcome<Read>) => void): void;
+
+  /** Sends what was read. @returns whether there is more. */
+  protected abstract send(read: Read): boolean;
 
   /** The client accepts this many more records. */
   grant(records: number): void {
@@ -163,29 +177,147 @@ export class Follow {
   }
 
   stop(): void {
-    this.#isOver = true;
-    this.#unsubscribe();
+    this.isOver = true;
   }
 
   /** Continues to read, if there is more and it may be sent. */
   pump(): void {
-    if (this.#isOver || this.#isReading || !this.#hasMore || this.#credit === 0) return;
-    if (!this.#events.mayRead()) return;
-    this.#isReading = true;
+    if (this.isOver || this.isReading || !this.#hasMore || this.#credit === 0) return;
+    if (!this.events.mayRead()) return;
+    this.isReading = true;
     this.#hasMore = false;
-    const limit = Math.min(this.#credit, pageRecordsMax);
+    this.read(Math.min(this.#credit, pageRecordsMax), (outcome) => this.#read(outcome));
+  }
+
+  protected readonly changed = (): void => {
+    this.#hasMore = true;
+    this.pump();
+  };
+
+  protected fail(error: ErrorInfo): void {
+    this.stop();
+    this.events.failed(error);
+  }
+
+  #read(outcome: Outcome<Read>): void {
+    this.isReading = false;
+    this.events.hasRead();
+    if (this.isOver) return;
+    if (!outcome.ok) return this.fail(outcome.error);
+    this.#credit -= outcome.value.records.length;
+    if (this.send(outcome.value)) this.#hasMore = true;
+    this.pump();
+  }
+}
+
+/** The follow of all streams with a prefix. Its first reply may have no records: the client needs
+ * `beganAt`. */
+class PrefixFollow extends Follow<PrefixRead> {
+  readonly #id: number;
+  readonly #cursor: PrefixCursor;
+  #hasSent = false;
+
+  constructor(
+    { id, prefix, position, credit }: Extract<ClientRequest, { type: 'followPrefix' }>,
+    replica: ReplicaApi,
+    events: FollowEvents,
+  ) {
+    super(credit, events);
+    this.#id = id;
+    this.#cursor = replica.readPrefix(prefix, position, this.changed);
+  }
+
+  start(): void {
+    this.pump();
+  }
+
+  override stop(): void {
+    super.stop();
+    this.#cursor.stop();
+  }
+
+  protected read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void): void {
+    this.#cursor.read(limit, answer);
+  }
+
+  protected send({ records, beganAt, more }: PrefixRead): boolean {
+    if (records.length > 0 || !this.#hasSent) {
+      this.events.produced({ type: 'prefixRecords', id: this.#id, records, beganAt });
+    }
+    this.#hasSent = true;
+    return more;
+  }
+}
+
+/** The follow of one stream. The next read starts after the last record sent. If that position was
+ * trimmed meanwhile, the follow fails with TRIMMED. It also fails if the client has records that
+ * were lost when this cluster replaced another one. A follow from the first record kept reports its
+ * position at once, so that it has one before there is a record. */
+class StreamFollow extends Follow {
+  readonly #request: Extract<ClientRequest, { type: 'follow' }>;
+  readonly #replica: ReplicaApi;
+  /** 0: from the first record kept, which the first read finds. */
+  #nextSeq: number;
+  /** The position that the client has. It is lower if only records of other keys came since. */
+  #reportedSeq: number;
+  #unsubscribe: () => void = () => {};
+
+  constructor(
+    request: Extract<ClientRequest, { type: 'follow' }>,
+    replica: ReplicaApi,
+    events: FollowEvents,
+  ) {
+    super(request.credit, events);
+    this.#request = request;
+    this.#nextSeq = request.fromSeq;
+    this.#reportedSeq = request.fromSeq;
+    this.#replica = replica;
+  }
+
+  start(): void {
+    const { stream, origin } = this.#request;
+    this.#unsubscribe = this.#replica.onAppended(stream, this.changed);
+    if (origin === undefined) this.pump();
+    else this.#compare(origin);
+  }
+
+  override stop(): void {
+    super.stop();
+    this.#unsubscribe();
+  }
+
+  protected read(limit: number, answer: (outcome: Outcome<RecordsRead>) => void): void {
+    const { stream, key } = this.#request;
     const range = { from: { seq: this.#nextSeq }, backwards: false, limit, bytesMax: 0 };
-    this.#replica.readRecords(this.#stream, range, 'stale', (outcome) => this.#read(outcome));
+    this.#replica.readRecords(
+      stream,
+      key === undefined ? range : { ...range, key },
+      'stale',
+      answer,
+    );
+  }
+
+  protected send(read: RecordsRead): boolean {
+    const { records, firstSeq, nextSeq } = read;
+    const last = records.at(-1);
+    this.#nextSeq = last === undefined ? Math.max(this.#nextSeq, nextSeq) : last.seq + 1;
+    // Report a position without records before retention can overtake the one that the client has.
+    const isFarBehind = this.#nextSeq - this.#reportedSeq > (nextSeq - firstSeq) / 2;
+    if (last !== undefined || this.#reportedSeq === 0 || isFarBehind) {
+      this.#reportedSeq = this.#nextSeq;
+      this.events.produced({ type: 'records', id: this.#request.id, ...read, complete: false });
+    }
+    return this.#nextSeq < nextSeq;
   }
 
   /** Begins if the record before the client's position is the one that the client has. Then all
    * earlier ones are the same, too: leaders of the lost cluster had different terms, and records
    * written here since have a later time. */
   #compare({ sharedIndex, index, term, timeMillis }: FollowOrigin): void {
-    this.#isReading = true;
+    this.isReading = true;
     const from = { seq: this.#nextSeq - 1 };
     const range = { from, backwards: false, limit: 1, bytesMax: 0 };
-    this.#replica.readRecords(this.#stream, range, 'linearizable', (outcome) => {
+    this.#replica.readRecords(this.#request.stream, range, 'linearizable', (outcome) => {
       const [last] = outcome.ok ? outcome.value.records : [];
       const isSame = last?.index === index && last.term === term && last.timeMillis === timeMillis;
       if (isSame) this.#go();
@@ -195,51 +327,27 @@ export class Follow {
 
   /** Begins if the client's position is in the part of the log that both clusters share. */
   #findSplit(sharedIndex: number): void {
-    this.#replica.splitAt(this.#stream, sharedIndex, (outcome) => {
-      if (this.#isOver) return;
+    this.#replica.splitAt(this.#request.stream, sharedIndex, (outcome) => {
+      if (this.isOver) return;
       if (outcome.ok) {
         const { firstSeq, nextSeq } = outcome.value;
         // If no older record is kept, it is unknown which ones there were.
         if (firstSeq < nextSeq && this.#nextSeq <= nextSeq) return this.#go();
       }
-      this.stop();
-      this.#events.failed(outcome.ok ? this.#lost(outcome.value.nextSeq) : outcome.error);
+      this.fail(outcome.ok ? this.#lost(outcome.value.nextSeq) : outcome.error);
     });
   }
 
   #go(): void {
-    this.#isReading = false;
+    this.isReading = false;
     this.pump();
   }
 
   #lost(expected: number): ErrorInfo {
     const message =
-      `this cluster replaced another one, and the records of the stream "${this.#stream}" ` +
+      `this cluster replaced another one, and the records of the stream "${this.#request.stream}" ` +
       `from ${expected} on are lost: continue from there, and discard the ones that you ` +
       'have';
     return { code: 'TRIMMED', message, expected };
-  }
-
-  #read(outcome: Outcome<RecordsRead>): void {
-    this.#isReading = false;
-    this.#events.hasRead();
-    if (this.#isOver) return;
-    if (!outcome.ok) {
-      this.stop();
-      this.#events.failed(outcome.error);
-      return;
-    }
-    const { records, nextSeq } = outcome.value;
-    const last = records[records.length - 1];
-    if (last) {
-      this.#nextSeq = last.seq + 1;
-      this.#credit -= records.length;
-      this.#events.produced(outcome.value);
-      if (this.#nextSeq < nextSeq) this.#hasMore = true;
-    } else if (this.#nextSeq === 0) {
-      this.#nextSeq = nextSeq;
-      this.#events.produced(outcome.value);
-    }
-    this.pump();
   }
 }

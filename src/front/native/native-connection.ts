@@ -12,6 +12,7 @@ import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { StreamState } from '../../machine/commands/commands.js';
+import type { GroupState } from '../../machine/commands/group-commands.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
 import type {
   ClientWatches,
@@ -37,7 +38,7 @@ import type {
 } from '../../wire/client/client-messages.js';
 import type { ClientLimit } from '../base/client-limit.js';
 import { commandFault } from './command-fault.js';
-import { Follows } from './follows.js';
+import { type FollowRequest, Follows } from './follows.js';
 import type { NativeFrontDeps, NativeFrontSettings } from './native-options.js';
 
 const overloadedRetryMillis = 20;
@@ -77,7 +78,14 @@ const statusesPerTurnMax = 16;
 const rowsWeight = 8;
 
 /** Requests that do not count as in progress. */
-type Standing = 'credit' | 'cancel' | 'follow' | 'watch' | 'progress' | 'seen' | 'status';
+type Standing =
+  | 'credit'
+  | 'cancel'
+  | FollowRequest['type']
+  | 'watch'
+  | 'progress'
+  | 'seen'
+  | 'status';
 
 /** The limits for each client. */
 export type ClientLimits = Readonly<Record<'requests' | 'follows' | 'watches', ClientLimit>>;
@@ -125,7 +133,7 @@ export class NativeConnection {
     this.#deps = deps;
     this.#follows = new Follows(deps.replica, {
       mayProduce: () => !this.#blocked && !this.#isClosed,
-      produced: (id, read) => this.#reply({ type: 'records', id, ...read, complete: false }),
+      produced: (reply) => this.#reply(reply),
       refused: (id, error) => this.#refuse(id, error),
     });
     this.#watches = deps.replica.watches({
@@ -246,6 +254,8 @@ export class NativeConnection {
         this.#reply({ type: 'progress', id: request.id, ...this.#watches.progress() });
         return;
       case 'follow':
+      case 'followPrefix':
+      case 'awaitGroup':
         this.#follow(request);
         return;
       case 'status':
@@ -269,6 +279,7 @@ export class NativeConnection {
       case 'read':
       case 'tail':
       case 'streams':
+      case 'groups':
       case 'readKeys':
       case 'lease':
       case 'leases':
@@ -356,6 +367,14 @@ export class NativeConnection {
         const streams = answer<StreamsListed>((listed) => ({ type: 'streams', id, ...listed }));
         return replica.streams(request, consistency, streams);
       }
+      case 'groups': {
+        const groups = answer<readonly GroupState[]>((all) => ({
+          type: 'groups',
+          id,
+          groups: all,
+        }));
+        return replica.groups(request.stream, consistency, groups);
+      }
       case 'readKeys': {
         const keys = answer<KeysRead>((read) => ({ type: 'keysRead', id, ...read }));
         return replica.readKeys(request.op, consistency, keys);
@@ -385,7 +404,7 @@ export class NativeConnection {
     this.#startReads();
   }
 
-  #follow(request: Extract<ClientRequest, { type: 'follow' }>): void {
+  #follow(request: FollowRequest): void {
     const { follows } = this.#deps.limits;
     if (follows.admits(this.#follows.size)) this.#follows.begin(request);
     else this.#oneTooMany(request.id, 'follows', follows.most);

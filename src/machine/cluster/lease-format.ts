@@ -27,9 +27,12 @@ const replies: Variants<LeaseReply, 'kind'> = {
   leasesExpired: { code: 23, body: record({ ...place, leases: u64, leaseMillis: u64 }) },
 };
 
+const deadline = { id: u64, ttlMillis: u64, endMillis: u64OrNull };
+
 const rows: RowFormats<LeaseRow> = {
   leaseTime: { code: 20, place: 'once', body: record({ leaseMillis: u64, lastGiven: u64 }) },
-  lease: { code: 21, body: record({ id: u64, ttlMillis: u64, endMillis: u64OrNull }) },
+  lease: { code: 21, body: record(deadline) },
+  keyLease: { code: 25, place: 'among', body: record(deadline) },
 };
 
 /** See the head of the file. */

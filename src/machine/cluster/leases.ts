@@ -8,7 +8,6 @@
  * server leads (docs/adr/0025). A lease ends by a log entry, at the same index on every replica.
  */
 
-import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
@@ -21,24 +20,16 @@ import type {
   RevokeLease,
 } from '../commands/lease-commands.js';
 import { refused } from '../commands/refused.js';
+import { Deadlines, type Timed } from '../deadlines.js';
 import type { KeyDeletion, LeaseAttachments } from '../keys/key-leases.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
-/** One entry ends at most this many leases, and stops once this many keys are deleted. The next
- * entry ends the rest, so that the event loop can run in between. */
-const endedAtOnceMax = 1000;
+/** One entry ends no further lease once this many keys are deleted. The next entry ends the rest,
+ * so that the event loop can run in between. */
 const keysAtOnceMax = 10_000;
 
-/** A lease. It is never changed, only replaced. */
-interface Lease {
-  readonly id: number;
-  readonly ttlMillis: number;
-  /** The last valid moment, in lease time; null: counted from the next time checkpoint. */
-  readonly endMillis: number | null;
-}
-
-type Table = InstanceType<typeof sortedBTree.default<number, Lease>>;
+type Lease = Exclude<LeaseRow, { readonly kind: 'leaseTime' }>;
 
 /** The state of a lease. */
 export interface LeaseState {
@@ -64,16 +55,18 @@ interface LeaseParts {
   readonly store: KeyDeletion & { readonly revision: number };
   /** Records age by the same time checkpoints. */
   readonly streams: { expire(index: Index, leaseMillis: number): void };
+  /** Consumers hold records by leases. */
+  readonly groups: { release(lease: number): void };
+  /** The other parts that count in lease time. */
+  readonly timed: readonly Timed[];
 }
 
 /** The leases of a machine. */
 export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRow> {
   readonly #parts: LeaseParts;
-  readonly #table: Table = new sortedBTree.default<number, Lease>();
-  /** Leases with a known end, the earliest first. */
-  readonly #ends = new sortedBTree.default<Lease, undefined>(undefined, compareEnds);
-  /** Leases without one: granted or renewed since the last time checkpoint. */
-  readonly #fresh = new Set<number>();
+  readonly #table = new Deadlines<Lease>();
+  /** Leases of keys with a time to live that have lost their last key in this command. */
+  readonly #unused: number[] = [];
   /** The attached keys of each lease. Leases without keys are not in it. */
   readonly #keys = new Map<number, Set<ByteText>>();
   #leaseMillis = 0;
@@ -121,48 +114,54 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     return this.#leaseMillis;
   }
 
-  /** Whether the duration of any lease begins with the next time checkpoint. */
+  /** Whether any duration in the machine begins with the next time checkpoint. */
   get hasFresh(): boolean {
-    return this.#fresh.size > 0;
+    return this.#table.hasFresh || this.#parts.timed.some(({ deadlines }) => deadlines.hasFresh);
   }
 
-  /** Lease time at which the next lease expires; null: no lease has an end yet. */
+  /** Lease time at which the next duration in the machine ends; null: none has an end yet. */
   get nextEndMillis(): number | null {
-    return this.#ends.minKey()?.endMillis ?? null;
+    let first = this.#table.nextEndMillis;
+    for (const { deadlines } of this.#parts.timed) {
+      const end = deadlines.nextEndMillis;
+      if (end !== null && (first === null || end < first)) first = end;
+    }
+    return first;
   }
 
   /** Creates a lease. @param id 0: an unused one, at least `from`. @returns its id. */
-  grant(id: number, ttlMillis: number, from: number): number {
+  grant(id: number, ttlMillis: number, from: number, kind: Lease['kind'] = 'lease'): number {
     const given = id === 0 ? this.#free(from) : id;
-    assert(!this.#table.has(given), 'a lease is granted once');
-    this.#table.set(given, { id: given, ttlMillis, endMillis: null });
-    this.#fresh.add(given);
+    assert(!this.exists(given), 'a lease is granted once');
+    this.#table.set({ kind, id: given, ttlMillis, endMillis: null });
     return given;
+  }
+
+  /** Ends the leases of keys with a time to live that have no key any more. Call it after each
+   * command that writes keys: within one, another key may still be attached. */
+  dropUnused(): void {
+    for (let id = this.#unused.pop(); id !== undefined; id = this.#unused.pop()) {
+      if (!this.#keys.has(id)) this.revoke(id);
+    }
   }
 
   /** Restores a lease's full duration. @returns the duration; 0: the lease does not exist. */
   renew(id: number): number {
     const lease = this.#table.get(id);
     if (lease === undefined) return 0;
-    if (lease.endMillis !== null) {
-      this.#ends.delete(lease);
-      this.#table.set(id, { ...lease, endMillis: null });
-      this.#fresh.add(id);
-    }
+    if (lease.endMillis !== null) this.#table.set({ ...lease, endMillis: null });
     return lease.ttlMillis;
   }
 
   /** Ends a lease and deletes its keys in one revision. @returns their number; null: no lease. */
   revoke(id: number): number | null {
-    const lease = this.#table.get(id);
-    if (lease === undefined) return null;
+    if (!this.exists(id)) return null;
+    this.#table.delete(id);
     const keys = this.#keys.get(id);
     // The store detaches each key while it deletes it.
     const count = keys === undefined ? 0 : this.#parts.store.deleteKeys([...keys]);
-    assert(!this.#keys.has(id), 'the keys of a lease are gone before it is');
-    if (lease.endMillis === null) this.#fresh.delete(id);
-    else this.#ends.delete(lease);
-    this.#table.delete(id);
+    assert(!this.#keys.has(id), 'the keys of a lease end with it');
+    this.#parts.groups.release(id);
     return count;
   }
 
@@ -172,27 +171,22 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
    */
   expire(leaseMillis: number): number {
     this.#leaseMillis = Math.max(this.#leaseMillis, leaseMillis);
-    for (const id of this.#fresh) this.#count(this.#table.get(id) as Lease);
-    this.#fresh.clear();
     let ended = 0;
     let keys = 0;
-    while (ended < endedAtOnceMax && keys < keysAtOnceMax) {
-      const first = this.#ends.minKey();
-      // Time checkpoints are whole milliseconds, so a lease is still valid at the last one of its
-      // duration.
-      if (first === undefined || (first.endMillis as number) >= this.#leaseMillis) break;
-      keys += this.revoke(first.id) as number;
+    for (const { id } of this.#table.expire(this.#leaseMillis)) {
+      keys += this.revoke(id) as number;
       ended += 1;
+      if (keys >= keysAtOnceMax) break;
     }
     return ended;
   }
 
   exists(id: number): boolean {
-    return this.#table.has(id);
+    return this.#table.get(id) !== undefined;
   }
 
   attach(id: number, key: ByteText): void {
-    assert(this.#table.has(id), 'a key hangs on a lease that there is');
+    assert(this.exists(id), 'a key hangs on a lease that there is');
     const keys = this.#keys.get(id);
     if (keys === undefined) this.#keys.set(id, new Set([key]));
     else keys.add(key);
@@ -201,7 +195,9 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   detach(id: number, key: ByteText): void {
     const keys = this.#keys.get(id);
     assert(keys?.delete(key) === true, 'only a key that hangs on a lease is taken off it');
-    if (keys.size === 0) this.#keys.delete(id);
+    if (keys.size > 0) return;
+    this.#keys.delete(id);
+    if (this.#table.get(id)?.kind === 'keyLease') this.#unused.push(id);
   }
 
   /** The state of a lease; null: it does not exist. */
@@ -216,14 +212,14 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   list(after: number, limit: number): readonly number[] {
     const ids: number[] = [];
     if (limit < 1) return ids;
-    for (const id of this.#table.keys(after + 1)) if (ids.push(id) >= limit) break;
+    for (const id of this.#table.idsFrom(after + 1)) if (ids.push(id) >= limit) break;
     return ids;
   }
 
   /** Attached keys are not included: their own rows contain the lease. */
   freeze(): FrozenPart {
     const { leaseMillis } = this;
-    return { rows: rowsOf({ leaseMillis, lastGiven: this.#lastGiven }, this.#table.clone()) };
+    return { rows: rowsOf({ leaseMillis, lastGiven: this.#lastGiven }, this.#table.freeze()) };
   }
 
   restore(row: LeaseRow): void {
@@ -233,14 +229,11 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
       return;
     }
     const { id, ttlMillis, endMillis } = row;
-    const isNext = id > (this.#table.maxKey() ?? 0) && this.#table.size < leasesMax;
-    const isSound = ttlMillis >= 1 && ttlMillis <= leaseTtlMillisMax;
+    const isSound = id >= 1 && ttlMillis >= 1 && ttlMillis <= leaseTtlMillisMax;
     const isInTime = endMillis === null || endMillis <= this.#leaseMillis + ttlMillis;
-    if (!isNext || !isSound || !isInTime) throw new StateRowError('a lease that cannot be');
-    const lease = { id, ttlMillis, endMillis };
-    this.#table.set(id, lease);
-    if (endMillis === null) this.#fresh.add(id);
-    else this.#ends.set(lease, undefined);
+    if (!isSound || !isInTime || this.size >= leasesMax || !this.#table.restore(row)) {
+      throw new StateRowError('a lease that cannot be');
+    }
   }
 
   restored(): void {}
@@ -284,21 +277,15 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     }
     const leases = this.expire(leaseMillis);
     this.#parts.streams.expire(index, this.#leaseMillis);
+    for (const part of this.#parts.timed) part.expire(this.#leaseMillis);
     return { kind: 'leasesExpired', leases, leaseMillis: this.#leaseMillis, index, term };
-  }
-
-  /** Begins the duration of a lease at the present lease time. */
-  #count(lease: Lease): void {
-    const counted = { ...lease, endMillis: this.#leaseMillis + lease.ttlMillis };
-    this.#table.set(lease.id, counted);
-    this.#ends.set(counted, undefined);
   }
 
   /** Returns an unused id. It continues after the last chosen one, so that ids which clients chose
    * are skipped only once. */
   #free(from: number): number {
     let id = Math.max(from, this.#lastGiven + 1);
-    while (this.#table.has(id)) id += 1;
+    while (this.exists(id)) id += 1;
     this.#lastGiven = id;
     return id;
   }
@@ -306,14 +293,8 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
 
 function* rowsOf(
   time: { readonly leaseMillis: number; readonly lastGiven: number },
-  table: Table,
+  leases: Iterable<Lease>,
 ): Generator<LeaseRow> {
   yield { kind: 'leaseTime', ...time };
-  for (const { id, ttlMillis, endMillis } of table.values()) {
-    yield { kind: 'lease', id, ttlMillis, endMillis };
-  }
-}
-
-function compareEnds(a: Lease, b: Lease): number {
-  return (a.endMillis as number) - (b.endMillis as number) || a.id - b.id;
+  yield* leases;
 }

@@ -7,7 +7,7 @@
  * Source: Raft thesis 6.3. When there are too many sessions, the least recently used one is closed.
  */
 
-import { assert, unreachable } from '../../base/assert.js';
+import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, Reply, SessionCommand } from '../commands/commands.js';
@@ -269,7 +269,7 @@ function refused(code: ErrorInfo['code'], message: string): Admission {
 }
 
 /** Bytes of the keys and values in a reply; 0 for replies that only contain numbers. */
-function replyBytes(reply: Reply): number {
+export function replyBytes(reply: Reply): number {
   switch (reply.kind) {
     case 'put':
     case 'deleted':
@@ -291,7 +291,7 @@ function resultBytes(result: KeyResult): number {
     case 'txn':
       return result.results.reduce((sum, each) => sum + resultBytes(each), 0);
     default:
-      return unreachable(result);
+      return 0;
   }
 }
 

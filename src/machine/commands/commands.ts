@@ -5,7 +5,16 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Index, Term } from '../../raft/types.js';
-import type { Claim, DeleteRangeResult, KeyCommand, PutResult, TxnResult } from './key-commands.js';
+import type { GroupCommand, GroupReply } from './group-commands.js';
+import type {
+  AddResult,
+  AppendOp,
+  DeleteRangeResult,
+  KeyCommand,
+  PutResult,
+  TxnResult,
+  WriteOp,
+} from './key-commands.js';
 import type { LeaseCommand, LeaseReply } from './lease-commands.js';
 import type { SessionTag } from './session-tag.js';
 
@@ -20,29 +29,21 @@ export interface CloseSession {
   readonly session: number;
 }
 
-/** Appends records to a stream, all or none, with consecutive sequence numbers. */
-export interface Append {
-  readonly op: 'append';
+/** Appends records to a stream. Reply: `appended`. */
+export interface Append extends AppendOp {
   readonly tag: SessionTag | null;
-  /** Name of the stream; `log` is the default one. */
-  readonly stream: string;
-  readonly records: readonly Uint8Array[];
-  /** If one of them does not hold, nothing is appended. */
-  readonly conditions?: AppendConditions;
 }
 
-/** Conditions of an append; null: not checked. */
-export interface AppendConditions {
-  /** The expected sequence of the first record. CONFLICT, with the actual one, if it differs. */
-  readonly expectSeq: number | null;
-  /** The writer's fencing token, from 1 on. FENCED if the stream has seen a greater one. A greater
-   * one than the stream's becomes active with the append. */
-  readonly fence: number | null;
-  /** The view that the records are meant for, from 1 on. SEALED, with its end if still known, when
-   * it is closed; CONFLICT when it does not exist yet. */
-  readonly view: number | null;
-  /** A key that must still exist as it was created: a lock that the writer holds. Else FENCED. */
-  readonly claim?: Claim;
+/** Applies a write unless one with the same idempotency key was applied before. The reply is that
+ * of the first write. */
+export interface WriteOnce {
+  readonly op: 'writeOnce';
+  readonly tag: SessionTag | null;
+  /** At most `idempotencyKeyBytesMax` (base/limits). */
+  readonly key: Uint8Array;
+  /** How long the key is kept at least. */
+  readonly ttlMillis: number;
+  readonly write: WriteOp;
 }
 
 /** How much a stream keeps; null: no such limit. The next append deletes what exceeds a limit; time
@@ -154,6 +155,8 @@ export type Command =
   | StreamCommand
   | KeyCommand
   | LeaseCommand
+  | GroupCommand
+  | WriteOnce
   | SetPolicy
   | VersionCommand;
 
@@ -186,7 +189,7 @@ export type StreamReply =
 /** Replies to `KeyCommand`. */
 export type KeyReply =
   /** `revision`: that of this change, or the store's current one if nothing changed. */
-  | ((PutResult | DeleteRangeResult | TxnResult) & { readonly revision: number } & Done)
+  | ((PutResult | AddResult | DeleteRangeResult | TxnResult) & { readonly revision: number } & Done)
   /** `revision`: the oldest one that can still be read. */
   | ({ readonly kind: 'compacted'; readonly revision: number } & Done);
 
@@ -201,6 +204,7 @@ export type Reply =
   | StreamReply
   | KeyReply
   | LeaseReply
+  | GroupReply
   | ({ readonly kind: 'policySet' } & Done)
   | VersionReply
   | ({ readonly kind: 'refused'; readonly error: ErrorInfo } & Done);

@@ -41,8 +41,22 @@ export interface PutOp {
   /** 0: no lease. Null: keep the current one; NOT_FOUND if the key does not exist. LEASE_NOT_FOUND
    * if there is no such lease. */
   readonly lease: number | null;
+  /** Attaches the key to a new lease of this duration, instead of `lease`. That lease also ends when
+   * it has no keys any more. */
+  readonly ttlMillis?: number;
   /** Return the previous value. */
   readonly prevKv: boolean;
+}
+
+/** Adds to the whole number that a key contains as decimal text; a missing key counts as 0. The key
+ * keeps its lease. CONFLICT if it contains something else, TOO_LARGE beyond ±(2⁵³−1). */
+export interface AddOp {
+  readonly op: 'add';
+  readonly key: Uint8Array;
+  /** May be negative. */
+  readonly amount: number;
+  /** As in a put, but only if this creates the key. */
+  readonly ttlMillis?: number;
 }
 
 /**
@@ -53,6 +67,49 @@ export interface Claim {
   readonly key: Uint8Array;
   /** The revision that created the key. */
   readonly createRevision: number;
+}
+
+/** Appends records to a stream, all or none, with consecutive sequence numbers. In a transaction,
+ * the conditions see the streams as they were before it, and all appends to one stream must be in
+ * the same branch. */
+export interface AppendOp {
+  readonly op: 'append';
+  /** Name of the stream; `log` is the default one. */
+  readonly stream: string;
+  readonly records: readonly Uint8Array[];
+  /** The key of each of the records. */
+  readonly key?: string;
+  /** Consumer groups get the records only after this time. */
+  readonly delayMillis?: number;
+  /** If one of them does not hold, nothing is appended. */
+  readonly conditions?: AppendConditions;
+}
+
+/** Conditions of an append; null: not checked. */
+export interface AppendConditions {
+  /** The expected sequence of the first record. CONFLICT, with the actual one, if it differs. */
+  readonly expectSeq: number | null;
+  /** The writer's fencing token, from 1 on. FENCED if the stream has seen a greater one. A greater
+   * one than the stream's becomes active with the append. */
+  readonly fence: number | null;
+  /** The view that the records are meant for, from 1 on. SEALED, with its end if still known, when
+   * it is closed; CONFLICT when it does not exist yet. */
+  readonly view: number | null;
+  /** A key that must still exist as it was created: a lock that the writer holds. Else FENCED. */
+  readonly claim?: Claim;
+  /** The last kept record with the key of the append; 0: there is none. CONFLICT, with the actual
+   * one, if it differs. */
+  readonly lastOfKey?: number;
+}
+
+/** Acknowledges a record of a consumer group (group-commands.ts). FENCED unless the lease holds
+ * it. */
+export interface AcknowledgeOp {
+  readonly op: 'acknowledge';
+  readonly stream: string;
+  readonly group: string;
+  readonly lease: number;
+  readonly seq: number;
 }
 
 /** Deletes the keys of a range. An empty range creates no revision. */
@@ -111,7 +168,10 @@ export interface TxnOp {
 }
 
 /** Operations that a transaction may contain. */
-export type KeyOp = PutOp | DeleteRangeOp | RangeOp | TxnOp;
+export type KeyOp = WriteOp | RangeOp | AcknowledgeOp;
+
+/** Operations that have a reply of their own. */
+export type WriteOp = PutOp | AddOp | DeleteRangeOp | AppendOp | TxnOp;
 
 /** Compacts: reads below `revision` fail with COMPACTED from now on; reads at it still work.
  * COMPACTED if it is not above the last compaction, FUTURE_REVISION if above the store's. */
@@ -121,7 +181,7 @@ export interface CompactKeysOp {
 }
 
 /** Operations that are also commands. */
-export type KeyCommand = (PutOp | DeleteRangeOp | TxnOp | CompactKeysOp) & {
+export type KeyCommand = (PutOp | AddOp | DeleteRangeOp | TxnOp | CompactKeysOp) & {
   readonly tag: SessionTag | null;
 };
 
@@ -132,6 +192,20 @@ export interface PutResult {
   readonly version: number;
   /** Null: there was no such key, or it was not requested. */
   readonly prevKv: KeyValue | null;
+}
+
+/** The result of an addition. */
+export interface AddResult {
+  readonly kind: 'added';
+  /** The new number. */
+  readonly value: number;
+}
+
+/** The result of an append: the sequence numbers of its first and last record. */
+export interface AppendOpResult {
+  readonly kind: 'appended';
+  readonly firstSeq: number;
+  readonly lastSeq: number;
 }
 
 /** The result of a deletion. */
@@ -162,7 +236,14 @@ export interface TxnResult {
 }
 
 /** The result of an operation. */
-export type KeyResult = PutResult | DeleteRangeResult | RangeResult | TxnResult;
+export type KeyResult =
+  | PutResult
+  | AddResult
+  | DeleteRangeResult
+  | RangeResult
+  | AppendOpResult
+  | { readonly kind: 'acknowledged' }
+  | TxnResult;
 
 /** Enough for the largest revision. */
 const sequenceDigits = 16;
@@ -181,4 +262,9 @@ export function sequentialKey(prefix: Uint8Array, revision: number): Uint8Array 
 export function isReadOnly(op: KeyOp): boolean {
   if (op.op !== 'txn') return op.op === 'range';
   return op.success.every(isReadOnly) && op.failure.every(isReadOnly);
+}
+
+/** The operations in all branches, in order, without the transactions around them. */
+export function leavesOf(op: KeyOp): readonly Exclude<KeyOp, TxnOp>[] {
+  return op.op === 'txn' ? [...op.success, ...op.failure].flatMap(leavesOf) : [op];
 }

@@ -4,7 +4,13 @@
  * Byte fields are views.
  */
 
-import { commandBytesMax, counterMax, keyBytesMax, txnOpsMax } from '../../base/limits.js';
+import {
+  batchRecordsMax,
+  commandBytesMax,
+  counterMax,
+  keyBytesMax,
+  txnOpsMax,
+} from '../../base/limits.js';
 import type { ByteReader } from '../../wire/bytes/byte-reader.js';
 import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import {
@@ -13,9 +19,11 @@ import {
   type Format,
   flag,
   list,
+  maybe,
   nested,
   optional,
   record,
+  text,
   u16,
   u32,
   u64,
@@ -27,6 +35,11 @@ import { WireError } from '../../wire/bytes/wire-error.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type { KeyReply } from '../commands/commands.js';
 import type {
+  AcknowledgeOp,
+  AddOp,
+  AppendConditions,
+  AppendOp,
+  Claim,
   Compare,
   DeleteRangeOp,
   KeyCommand,
@@ -38,7 +51,9 @@ import type {
   RangeOp,
   SortTarget,
   TxnOp,
+  WriteOp,
 } from '../commands/key-commands.js';
+import { leavesOf } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
 import { type KeyRow, valuePartBytesMax } from '../snapshot/state-rows.js';
 
@@ -56,24 +71,33 @@ const range: Fields<KeyRange> = { key, end: optional(key) };
 
 // ---- operations ----
 
-const putFlag = { hasValue: 1, keepsLease: 2, hasLease: 4, prevKv: 8, sequential: 16 } as const;
+const putFlag = {
+  hasValue: 1,
+  keepsLease: 2,
+  hasLease: 4,
+  prevKv: 8,
+  sequential: 16,
+  hasTtl: 32,
+} as const;
 
 const put: Format<Omit<PutOp, 'op'>> = {
-  write: (writer, { key: name, sequential, value: given, lease, prevKv }) => {
+  write: (writer, { key: name, sequential, value: given, lease, ttlMillis, prevKv }) => {
     const hasLease = lease !== null && lease !== 0;
     writer.u8(
       (given === null ? 0 : putFlag.hasValue) |
         (lease === null ? putFlag.keepsLease : 0) |
         (hasLease ? putFlag.hasLease : 0) |
         (prevKv ? putFlag.prevKv : 0) |
-        (sequential === true ? putFlag.sequential : 0),
+        (sequential === true ? putFlag.sequential : 0) |
+        (ttlMillis === undefined ? 0 : putFlag.hasTtl),
     );
     key.write(writer, name);
     if (given !== null) value.write(writer, given);
     if (hasLease) writer.u64(lease);
+    if (ttlMillis !== undefined) writer.u64(ttlMillis);
   },
   read: (reader) => {
-    const flags = readFlags(reader);
+    const flags = readFlags(reader, putFlag.hasTtl);
     const keepsLease = isSet(flags, putFlag.keepsLease);
     const hasLease = isSet(flags, putFlag.hasLease);
     if (keepsLease && hasLease) throw new WireError('a lease that is kept and given');
@@ -82,7 +106,8 @@ const put: Format<Omit<PutOp, 'op'>> = {
     const number = hasLease ? reader.u64() : 0;
     if (hasLease && number === 0) throw new WireError('a lease of number 0');
     const lease = keepsLease ? null : number;
-    const op = { key: name, value: given, lease, prevKv: isSet(flags, putFlag.prevKv) };
+    const plain = { key: name, value: given, lease, prevKv: isSet(flags, putFlag.prevKv) };
+    const op = isSet(flags, putFlag.hasTtl) ? { ...plain, ttlMillis: reader.u64() } : plain;
     return isSet(flags, putFlag.sequential) ? { ...op, sequential: true } : op;
   },
 };
@@ -110,7 +135,7 @@ const question: Format<Omit<RangeOp, 'op'>> = {
     if (hasBounds) for (const bound of bounds) writer.u64(bound);
   },
   read: (reader) => {
-    const flags = readFlags(reader);
+    const flags = readFlags(reader, questionFlag.bounds);
     const hasBounds = isSet(flags, questionFlag.bounds);
     const readBound = (): number => (hasBounds ? reader.u64() : 0);
     const op = {
@@ -138,9 +163,9 @@ function boundsOf(op: Omit<RangeOp, 'op'>): readonly number[] {
   return [op.minModRevision, op.maxModRevision, op.minCreateRevision, op.maxCreateRevision];
 }
 
-function readFlags(reader: ByteReader): number {
+function readFlags(reader: ByteReader, highest: number): number {
   const flags = reader.u8();
-  if (flags > 31) throw new WireError(`flags ${flags}, of which some are unknown`);
+  if (flags >= 2 * highest) throw new WireError(`flags ${flags}, of which some are unknown`);
   return flags;
 }
 
@@ -181,14 +206,62 @@ const txn = record<Omit<TxnOp, 'op'>>({
   failure: ops,
 });
 
+/** A whole number that may be negative. */
+const signed: Format<number> = {
+  write: (writer, whole) => {
+    flag.write(writer, whole < 0);
+    writer.u64(Math.abs(whole));
+  },
+  read: (reader) => {
+    if (!flag.read(reader)) return reader.u64();
+    const size = reader.u64();
+    if (size === 0) throw new WireError('a negative zero');
+    return -size;
+  },
+};
+
+const maybeNumber = maybe(u64);
+const nameText = text(commandBytesMax, 'name');
+const add = record<Omit<AddOp, 'op'>>({ key, amount: signed, ttlMillis: maybeNumber });
+const conditions = record<AppendConditions>({
+  expectSeq: optional(u64),
+  fence: optional(u64),
+  view: optional(u64),
+  claim: maybe(record<Claim>({ key, createRevision: u64 })),
+  lastOfKey: maybeNumber,
+});
+const append = record<Omit<AppendOp, 'op'>>({
+  stream: nameText,
+  records: list(u16, value, batchRecordsMax, 'records'),
+  key: maybe(nameText),
+  delayMillis: maybeNumber,
+  conditions: maybe(conditions),
+});
+const acknowledge = record<Omit<AcknowledgeOp, 'op'>>({
+  stream: nameText,
+  group: nameText,
+  lease: u64,
+  seq: u64,
+});
+
+const writes: Variants<WriteOp, 'op'> = {
+  append: { code: 3, body: append },
+  put: { code: 9, body: put },
+  deleteRange: { code: 10, body: deletion },
+  txn: { code: 12, body: txn },
+  add: { code: 14, body: add },
+};
+
+/** The format of an operation that has a reply of its own. */
+export const writeOp: Format<WriteOp> = union<WriteOp, 'op'>('op', writes, 'a write');
+
 /** The format of an operation on keys. */
 export const keyOp: Format<KeyOp> = union<KeyOp, 'op'>(
   'op',
   {
-    put: { code: 9, body: put },
-    deleteRange: { code: 10, body: deletion },
+    ...writes,
     range: { code: 11, body: question },
-    txn: { code: 12, body: txn },
+    acknowledge: { code: 30, body: acknowledge },
   },
   'an operation',
 );
@@ -213,10 +286,16 @@ const commands: CommandFormats<KeyCommand> = {
   put: {
     code: 9,
     weight: 'adds',
-    bytesOf: ({ tag, key: name, value: given, lease }) =>
-      8 + name.length + (tag ? 24 : 0) + (given ? 4 + given.length : 0) + (lease ? 8 : 0),
+    bytesOf: ({ tag, key: name, value: given, lease, ttlMillis }) =>
+      8 +
+      name.length +
+      (tag ? 24 : 0) +
+      (given ? 4 + given.length : 0) +
+      (lease ? 8 : 0) +
+      (ttlMillis ? 8 : 0),
     body: tagged(put),
   },
+  add: { code: 14, weight: 'adds', body: tagged(add) },
   deleteRange: { code: 10, weight: 'frees', body: tagged(deletion) },
   txn: {
     code: 12,
@@ -226,10 +305,9 @@ const commands: CommandFormats<KeyCommand> = {
   compactKeys: { code: 13, weight: 'frees', body: record({ tag: sessionTag, revision: u64 }) },
 };
 
-/** Whether an operation puts no key, whichever branch is chosen. */
-function writesNothing(op: KeyOp): boolean {
-  if (op.op !== 'txn') return op.op !== 'put';
-  return op.success.every(writesNothing) && op.failure.every(writesNothing);
+/** Whether an operation adds no key and no record, whichever branch is chosen. */
+function writesNothing(whole: KeyOp): boolean {
+  return leavesOf(whole).every(({ op }) => op !== 'put' && op !== 'add' && op !== 'append');
 }
 
 // ---- results ----
@@ -277,6 +355,9 @@ export const keyResult: Format<KeyResult> = union<KeyResult, 'kind'>(
     deleted: { code: 10, body: record(deletedFields) },
     range: { code: 11, body: record({ count: u64, more: flag, keys: pairs }) },
     txn: { code: 12, body: record(txnFields) },
+    added: { code: 14, body: record({ value: signed }) },
+    appended: { code: 3, body: record({ firstSeq: u64, lastSeq: u64 }) },
+    acknowledged: { code: 30, body: record({}) },
   },
   'a result',
 );
@@ -311,6 +392,7 @@ const replies: Variants<KeyReply, 'kind'> = {
   deleted: { code: 10, body: record({ ...done, ...deletedFields }) },
   txn: { code: 12, body: record({ ...done, ...txnFields }) },
   compacted: { code: 13, body: record(done) },
+  added: { code: 14, body: record({ ...done, value: signed }) },
 };
 
 // ---- rows of a snapshot ----

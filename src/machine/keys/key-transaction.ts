@@ -1,16 +1,21 @@
 /**
  * Executes the commands of the key-value store in three steps. It chooses the branches of
  * transactions by the current store. It checks whether all chosen operations are possible. Only
- * then it executes them. So a refused command changes nothing.
+ * then it executes them. So a refused command changes nothing. A transaction may also append to
+ * streams and acknowledge records; streams and groups check and execute these operations.
  */
 
 import { assert, unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { counterMax, keyAnswerBytesMax } from '../../base/limits.js';
+import { counterMax, keyAnswerBytesMax, leasesMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
-import { type ByteText, byteText } from '../commands/byte-text.js';
+import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import {
+  type AcknowledgeOp,
+  type AddOp,
+  type AppendOp,
+  type AppendOpResult,
   type Claim,
   type Compare,
   type DeleteRangeOp,
@@ -21,11 +26,11 @@ import {
   type PutOp,
   type RangeOp,
   sequentialKey,
+  type WriteOp,
 } from '../commands/key-commands.js';
 import { refused, refusedWith } from '../commands/refused.js';
 import type { KeyRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
-import type { LeaseAttachments } from './key-leases.js';
 import { keyRows } from './key-rows.js';
 import { KeyScan, revisionFault } from './key-scan.js';
 import { spanOf } from './key-span.js';
@@ -35,7 +40,7 @@ import { answerBytesOf, type KeyVersion, keyValueOf } from './key-version.js';
 import { storedValue } from './value-blocks.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
-type Step = PutStep | DeleteRangeOp | RangeOp | TxnStep;
+type Step = PutStep | AddOp | DeleteRangeOp | RangeOp | AppendOp | AcknowledgeOp | TxnStep;
 
 interface PutStep {
   readonly op: 'put';
@@ -54,16 +59,43 @@ interface TxnStep {
  * tree and in a value block. */
 const keyCost = 176;
 
+/** The other parts of the machine that operations use. */
+export interface TransactionParts {
+  readonly leases: {
+    readonly size: number;
+    exists(lease: number): boolean;
+    grant(id: 0, ttlMillis: number, from: number, kind: 'keyLease'): number;
+    dropUnused(): void;
+  };
+  readonly streams: {
+    appendsFault(appends: readonly AppendOp[]): ErrorInfo | null;
+    appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[];
+  };
+  readonly groups: {
+    holderFault(op: AcknowledgeOp): ErrorInfo | null;
+    acknowledge(op: AcknowledgeOp, seq: number): void;
+  };
+}
+
+/** Stands in for the log entry of an operation that only reads. */
+const noEntry: ApplyMeta = { index: 0, term: 0, timeMillis: 0 };
+
 /** Executes the commands of the key-value store. */
 export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   readonly #keys: KeyValues;
-  readonly #leases: LeaseAttachments;
+  readonly #parts: TransactionParts;
   /** Bytes that remain for the answer of the current command. */
   #answerBytesLeft = 0;
+  /** Of the current command: its entry, how many leases it grants, its appends, and the results of
+   * those that `#run` has not reached, the last one first. */
+  #meta = noEntry;
+  #newLeases = 0;
+  readonly #appends: AppendOp[] = [];
+  #appended: AppendOpResult[] = [];
 
-  constructor(keys: KeyValues, leases: LeaseAttachments) {
+  constructor(keys: KeyValues, parts: TransactionParts) {
     this.#keys = keys;
-    this.#leases = leases;
+    this.#parts = parts;
   }
 
   freeze(): FrozenPart {
@@ -86,11 +118,18 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   apply(meta: ApplyMeta, command: KeyCommand): Reply {
-    const { index, term } = meta;
     if (command.op === 'compactKeys') return this.#compact(meta, command.revision);
-    const outcome = this.evaluate(command);
+    return this.write(meta, command);
+  }
+
+  /** Applies a write, in one revision. */
+  write(meta: ApplyMeta, op: WriteOp): Reply {
+    const { index, term } = meta;
+    const outcome = this.evaluate(op, meta);
     if ('code' in outcome) return refusedWith(meta, outcome);
+    if (outcome.kind === 'appended') return { ...outcome, index, term };
     const revision = this.#keys.commit();
+    this.#parts.leases.dropUnused();
     if (outcome.kind !== 'put') return { ...outcome, revision, index, term } as Reply;
     // Not by a spread, which would take longer than the put itself.
     const { kind, createRevision, version, prevKv } = outcome;
@@ -108,14 +147,22 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   /** Executes an operation. If it writes, the caller must call `commit` afterwards. */
-  evaluate(asked: KeyOp): KeyResult | ErrorInfo {
+  evaluate(asked: KeyOp, meta: ApplyMeta = noEntry): KeyResult | ErrorInfo {
     const op = numbered(asked, this.#keys.revision + 1);
     const malformed = keyOpFault(op);
     if (malformed !== null) return malformed;
     const step = this.#choose(op);
     this.#answerBytesLeft = keyAnswerBytesMax;
+    this.#meta = meta;
+    this.#newLeases = 0;
     const fault = this.#faultOf(step);
-    return fault ?? this.#run(step);
+    if (this.#appends.length === 0) return fault ?? this.#run(step);
+    const appends = this.#appends.splice(0);
+    const { streams } = this.#parts;
+    const refusal = fault ?? streams.appendsFault(appends);
+    if (refusal !== null) return refusal;
+    this.#appended = streams.appendAll(meta, appends).toReversed();
+    return this.#run(step);
   }
 
   #compact(meta: ApplyMeta, revision: number): Reply {
@@ -158,6 +205,13 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     switch (step.op) {
       case 'put':
         return this.#putFault(step);
+      case 'add':
+        return this.#addFault(step);
+      case 'append':
+        this.#appends.push(step);
+        return null;
+      case 'acknowledge':
+        return this.#parts.groups.holderFault(step);
       case 'range':
         return revisionFault(this.#keys, step.revision);
       case 'deleteRange':
@@ -186,11 +240,29 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
         message: 'the key does not exist, so there is no value or lease to keep',
       };
     }
-    if (lease !== null && lease !== 0 && !this.#leases.exists(lease)) {
+    if (lease !== null && lease !== 0 && !this.#parts.leases.exists(lease)) {
       return { code: 'LEASE_NOT_FOUND', message: `lease ${lease} does not exist or has expired` };
     }
-    if (!prevKv || old === null) return null;
-    return this.#reserve(old) ? null : tooLargeAnswer;
+    if (prevKv && old !== null && !this.#reserve(old)) return tooLargeAnswer;
+    return put.ttlMillis === undefined ? null : this.#newLeaseFault();
+  }
+
+  #addFault({ key, amount, ttlMillis }: AddOp): ErrorInfo | null {
+    const old = this.#keys.get(byteText(key));
+    if (old === null) return ttlMillis === undefined ? null : this.#newLeaseFault();
+    const number = numberIn(old);
+    if (!Number.isSafeInteger(number)) {
+      return { code: 'CONFLICT', message: 'the value of the key is not a whole number' };
+    }
+    if (Number.isSafeInteger(number + amount)) return null;
+    return { code: 'TOO_LARGE', message: `the sum is not within ±${counterMax}` };
+  }
+
+  #newLeaseFault(): ErrorInfo | null {
+    this.#newLeases += 1;
+    if (this.#parts.leases.size + this.#newLeases <= leasesMax) return null;
+    const message = `there are already ${leasesMax} leases and keys with a time to live`;
+    return { code: 'TOO_LARGE', message };
   }
 
   /** Reserves space for a version in the answer. @returns whether it fits. */
@@ -205,6 +277,13 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     switch (step.op) {
       case 'put':
         return this.#put(step);
+      case 'add':
+        return this.#add(step);
+      case 'append':
+        return this.#appended.pop() as AppendOpResult;
+      case 'acknowledge':
+        this.#parts.groups.acknowledge(step, step.seq);
+        return { kind: 'acknowledged' };
       case 'deleteRange':
         return this.#deleteRange(step);
       case 'range':
@@ -222,9 +301,24 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     const { value, lease, prevKv } = put;
     const old = this.#keys.get(text);
     const bytes = value ?? storedValue(old as KeyVersion);
-    const { createRevision, version } = this.#keys.put(text, bytes, lease ?? old?.lease ?? 0);
+    const attached = this.#leaseFor(put.ttlMillis) ?? lease ?? old?.lease ?? 0;
+    const { createRevision, version } = this.#keys.put(text, bytes, attached);
     const previous = prevKv && old !== null ? keyValueOf(old) : null;
     return { kind: 'put', createRevision, version, prevKv: previous };
+  }
+
+  #add({ key, amount, ttlMillis }: AddOp): KeyResult {
+    const text = byteText(key);
+    const old = this.#keys.get(text);
+    const value = amount + (old === null ? 0 : numberIn(old));
+    this.#keys.put(text, textBytes(String(value)), old?.lease ?? this.#leaseFor(ttlMillis) ?? 0);
+    return { kind: 'added', value };
+  }
+
+  /** Grants the lease of a key with a time to live; null: the key has none. */
+  #leaseFor(ttlMillis: number | undefined): number | null {
+    if (ttlMillis === undefined) return null;
+    return this.#parts.leases.grant(0, ttlMillis, this.#meta.index, 'keyLease');
   }
 
   #deleteRange(op: DeleteRangeOp): KeyResult {
@@ -269,6 +363,13 @@ function numbered(op: KeyOp, revision: number): KeyOp {
   if (op.op !== 'txn') return op;
   const each = (one: KeyOp): KeyOp => numbered(one, revision);
   return { ...op, success: op.success.map(each), failure: op.failure.map(each) };
+}
+
+/** The decimal number in a value; NaN: there is none. */
+function numberIn(version: KeyVersion): number {
+  // A sign and the 16 digits of the largest safe integer.
+  const text = version.valueBytes > 17 ? '' : byteText(storedValue(version));
+  return /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
 }
 
 const numberTaken: ErrorInfo = {

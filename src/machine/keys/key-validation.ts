@@ -9,7 +9,13 @@
 
 import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { commandBytesMax, keyBytesMax, txnOpsMax, txnOpsTotalMax } from '../../base/limits.js';
+import {
+  commandBytesMax,
+  keyBytesMax,
+  leaseTtlMillisMax,
+  txnOpsMax,
+  txnOpsTotalMax,
+} from '../../base/limits.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { KeyOp, KeyRange, TxnOp } from '../commands/key-commands.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
@@ -20,9 +26,19 @@ export function keyOpFault(op: KeyOp): ErrorInfo | null {
 }
 
 function simpleFault(op: Exclude<KeyOp, TxnOp>): ErrorInfo | null {
-  if (op.op !== 'put') return rangeFault(op);
+  // Streams and groups check their own operations.
+  if (op.op === 'append' || op.op === 'acknowledge') return null;
+  if (op.op !== 'put' && op.op !== 'add') return rangeFault(op);
   const fault = rangeFault({ key: op.key, end: null });
   if (fault !== null) return fault;
+  const { ttlMillis = 1 } = op;
+  if (ttlMillis < 1 || ttlMillis > leaseTtlMillisMax) {
+    return { code: 'BAD_REQUEST', message: `a time to live is 1 to ${leaseTtlMillisMax} ms` };
+  }
+  if (op.op === 'add') return null;
+  if (op.ttlMillis !== undefined && op.lease !== 0) {
+    return { code: 'BAD_REQUEST', message: 'give a key a lease or a time to live, not both' };
+  }
   if (op.key.length + (op.value?.length ?? 0) > commandBytesMax) {
     return { code: 'TOO_LARGE', message: `key and value have at most ${commandBytesMax} bytes` };
   }
@@ -41,7 +57,27 @@ function txnFault(txn: TxnOp): ErrorInfo | null {
   const counted = { left: txnOpsTotalMax };
   const fault = shapeFault(txn, txnOpsMax, counted);
   if (fault !== null) return fault;
-  return writesOf(txn.success) === null || writesOf(txn.failure) === null ? duplicateKey : null;
+  if (writesOf(txn.success) === null || writesOf(txn.failure) === null) return duplicateKey;
+  return appendsTogether(txn, txn, new Map()) ? null : scatteredAppends;
+}
+
+/**
+ * Whether all appends to one stream are in one branch. A reader of the log entry does not know which
+ * branches were chosen, but must find the records of a stream in it.
+ * @param branch identifies the branch that contains `txn`
+ * @param branches the branch of each stream so far
+ */
+function appendsTogether(txn: TxnOp, branch: object, branches: Map<string, object>): boolean {
+  const within = (ops: readonly KeyOp[], own: object): boolean =>
+    ops.every((op) => {
+      if (op.op === 'txn') return appendsTogether(op, own, branches);
+      if (op.op !== 'append') return true;
+      const other = branches.get(op.stream) ?? own;
+      branches.set(op.stream, own);
+      return other === own;
+    });
+  // Without comparisons, `success` runs whenever the transaction does.
+  return within(txn.success, txn.compares.length === 0 ? branch : {}) && within(txn.failure, {});
 }
 
 /** @param opsMax the limit for each list of this transaction. */
@@ -91,10 +127,13 @@ function writesOf(ops: readonly KeyOp[]): Writes | null {
 function writesOfOne(op: KeyOp): Writes | null {
   switch (op.op) {
     case 'put':
+    case 'add':
       return { puts: new Set([byteText(op.key)]), deletions: [] };
     case 'deleteRange':
       return { puts: new Set(), deletions: [spanOf(op)] };
     case 'range':
+    case 'append':
+    case 'acknowledge':
       return { puts: new Set(), deletions: [] };
     case 'txn': {
       // Only one branch is executed, so both may write the same keys.
@@ -113,6 +152,11 @@ function writesOfOne(op: KeyOp): Writes | null {
 const duplicateKey: ErrorInfo = {
   code: 'DUPLICATE_KEY',
   message: 'a transaction can write each key only once',
+};
+
+const scatteredAppends: ErrorInfo = {
+  code: 'BAD_REQUEST',
+  message: 'all appends to one stream must be in the same branch of a transaction',
 };
 
 function tooManyOps(expected: number): ErrorInfo {

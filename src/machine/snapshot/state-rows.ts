@@ -5,11 +5,13 @@
  * snapshot's header, not in a row.
  *
  * Order: policy · tombstones · history · leases · keys and their versions · sessions, each with its
- * replies · time checkpoints · streams, each with the rows that belong to it.
+ * replies · time checkpoints · streams, each with the rows that belong to it · consumer groups, each
+ * with its open records · delays · idempotency keys.
  */
 
 import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';
 import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
+import type { Deadline } from '../deadlines.js';
 
 /** Most bytes of a value in one row. The rest of a longer one follows in `valuePart` rows. */
 export const valuePartBytesMax = 32 * 1024;
@@ -96,6 +98,59 @@ export interface OffsetIndexRow {
   readonly recordsPerEntry: Uint16Array;
 }
 
+/** The last trim of a stream. A stream that was never trimmed has no such row. */
+export interface TrimRow {
+  readonly kind: 'trim';
+  /** The entry of the last trimmed record. */
+  readonly recordIndex: Index;
+  /** The entry that trimmed it. */
+  readonly index: Index;
+}
+
+/** Kept records of a stream that have this key, ascending. More rows of the key may follow. */
+export interface RecordKeyRow {
+  readonly kind: 'recordKey';
+  readonly key: string;
+  readonly seqs: readonly number[];
+}
+
+/** A record that a consumer group has reached, but not acknowledged. */
+export interface OpenRecord {
+  readonly seq: number;
+  /** How often it was delivered. */
+  readonly deliveries: number;
+  /** The lease that holds it; 0: none. */
+  readonly lease: number;
+  readonly isDelayed: boolean;
+}
+
+/** Rows of a consumer group: the group, then its open records. */
+export type GroupRow =
+  | {
+      readonly kind: 'group';
+      readonly stream: string;
+      readonly group: string;
+      readonly nextSeq: number;
+      readonly trimmed: number;
+    }
+  | ({ readonly kind: 'openRecord' } & OpenRecord);
+
+/** The delay of a record, by ascending id. */
+export interface DelayRow extends Deadline<string> {
+  readonly kind: 'delay';
+  readonly stream: string;
+  /** Empty: all groups of the stream. */
+  readonly group: string;
+  readonly seq: number;
+}
+
+/** An idempotency key with the reply of its write, by ascending key. */
+export interface IdempotencyRow extends Omit<Deadline<string>, 'id'> {
+  readonly kind: 'idempotencyKey';
+  readonly key: Uint8Array;
+  readonly reply: Reply;
+}
+
 /** The policy: always exactly one row, the first. */
 export type PolicyRow = { readonly kind: 'policy' } & PolicyState;
 
@@ -113,14 +168,10 @@ export type LeaseRow =
       /** The last id that the machine chose for a lease. */
       readonly lastGiven: number;
     }
-  /** A lease, by ascending id. Its keys are not here: their own rows contain the lease. */
-  | {
-      readonly kind: 'lease';
-      readonly id: number;
-      readonly ttlMillis: number;
-      /** Lease time at which it expires; null: counted from the next time checkpoint. */
-      readonly endMillis: number | null;
-    };
+  /** A lease, by ascending id. Its keys are not here: their own rows contain the lease. A
+   * `keyLease` was created for a key with a time to live. */
+  | ({ readonly kind: 'lease' } & Deadline<number>)
+  | ({ readonly kind: 'keyLease' } & Deadline<number>);
 
 /** Rows of the key-value store. */
 export type KeyRow =
@@ -165,7 +216,14 @@ export interface ReplyRow {
 }
 
 /** Rows of time checkpoints and streams; streams come by ascending name. */
-export type StreamRows = TimeCheckpointRow | StreamRow | ViewsRow | TimeIndexRow | OffsetIndexRow;
+export type StreamRows =
+  | TimeCheckpointRow
+  | StreamRow
+  | ViewsRow
+  | TimeIndexRow
+  | OffsetIndexRow
+  | TrimRow
+  | RecordKeyRow;
 
 /** One row. Its arrays are shared with the machine: never write to them. */
 export type StateRow =
@@ -175,7 +233,10 @@ export type StateRow =
   | KeyRow
   | SessionRow
   | ReplyRow
-  | StreamRows;
+  | StreamRows
+  | GroupRow
+  | DelayRow
+  | IdempotencyRow;
 
 /** The state of a machine at one moment. It stays the same, whatever is applied later. */
 export interface FrozenState {

@@ -3,20 +3,27 @@
  * commands, so they are encoded and decoded by hand, with records as views. After op and version
  * they contain (little-endian):
  *
- *     tag · flags u8 (1 expectSeq, 2 fence, 4 view, 8 claim) · those, u64 each (of a claim its
- *     create revision) · key of the claim (u32 length) · stream (u32 length, UTF-8) · count u32 ·
- *     end u32 × count · records
+ *     tag · flags u8 (1 expectSeq, 2 fence, 4 view, 8 claim, 16 lastOfKey, 32 delay, 64 key) · the
+ *     numbers, u64 each (of a claim its create revision) · key of the claim (u32 length) · key of
+ *     the records (u32 length, UTF-8) · stream (the same) · count u32 · end u32 × count · records
  *
  * `end` is where a record ends within `records`, so that each one is found in one step. All errors
  * are WireErrors.
  */
 
-import { batchRecordsMax, commandBytesMax, streamViewsReported } from '../../base/limits.js';
+import {
+  batchRecordsMax,
+  commandBytesMax,
+  recordKeyBytesMax,
+  streamViewsReported,
+} from '../../base/limits.js';
 import { decodeUtf8, utf8Length } from '../../base/utf8.js';
+import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import {
   type Format,
   list,
+  numbers,
   optional,
   record,
   text,
@@ -31,7 +38,6 @@ import { WireError } from '../../wire/bytes/wire-error.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type {
   Append,
-  AppendConditions,
   Retention,
   StreamChange,
   StreamCommand,
@@ -39,6 +45,7 @@ import type {
   StreamState,
   StreamView,
 } from '../commands/commands.js';
+import type { AppendOp } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
 import {
   type OffsetIndexRow,
@@ -60,34 +67,39 @@ const hasExpectSeq = 1;
 const hasFence = 2;
 const hasView = 4;
 const hasClaim = 8;
+const hasLastOfKey = 16;
+const hasDelay = 32;
+const hasKey = 64;
 
-/** Number of conditions, by flags. */
-const conditionCounts = [0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4] as const;
+/** The optional fields of an append. */
+type AppendOptions = Pick<AppendOp, 'key' | 'delayMillis' | 'conditions'>;
 
 /** Bytes of op, version and the flag for a tag; bytes of the tag. */
 const headBytes = 3;
 const tagBytes = 24;
 
 /** The size of an encoded append, bytes. */
-function appendBytes({ tag, stream, records, conditions }: Append): number {
+function appendBytes(append: Append): number {
+  const { tag, stream, records, key, conditions } = append;
   const count = records.length;
   let size = headBytes + 9 + utf8Length(stream) + 4 * count;
   for (let i = 0; i < count; i++) size += (records[i] as Uint8Array).length;
   if (tag !== null) size += tagBytes;
+  if (key !== undefined) size += 4 + utf8Length(key);
   const claim = conditions?.claim === undefined ? 0 : 4 + conditions.claim.key.length;
-  return size + 8 * (conditionCounts[flagsOf(conditions)] as number) + claim;
+  return size + numberBytes(flagsOf(append)) + claim;
 }
 
 /** @throws WireError when there are more than `batchRecordsMax` records, or a number is not a safe
  * integer. */
 function writeAppend(writer: ByteWriter, append: Omit<Append, 'op'>): void {
-  const { tag, stream, records, conditions } = append;
+  const { tag, stream, records } = append;
   const count = records.length;
   if (count > batchRecordsMax) {
     throw new WireError(`an append of ${count} records, more than the ${batchRecordsMax} allowed`);
   }
   sessionTag.write(writer, tag);
-  writeConditions(writer, conditions);
+  writeOptions(writer, append);
   writer.utf8(stream, commandBytesMax, 'stream');
   writer.u32(count);
   let end = 0;
@@ -119,9 +131,9 @@ export function decodeAppend(bytes: Uint8Array): Append {
   if (data + start !== bytes.length) throw new WireError('bytes that belong to no record');
   const tag = bytes[2] === 0 ? null : tagAt(bytes, headBytes);
   const stream = streamOf(bytes, nameAt + 4, ends - 4);
-  const conditions = conditionsOf(bytes);
-  if (conditions === null) return { op: 'append', tag, stream, records };
-  return { op: 'append', tag, stream, records, conditions };
+  const options = optionsOf(bytes);
+  if (options === null) return { op: 'append', tag, stream, records };
+  return { op: 'append', tag, stream, records, ...options };
 }
 
 /**
@@ -139,44 +151,68 @@ export function peekRecord(bytes: Uint8Array, offset: number): Uint8Array {
   return view(bytes, data + start, end - start);
 }
 
-function flagsOf(conditions: AppendConditions | undefined): number {
-  if (conditions === undefined) return 0;
-  const { expectSeq, fence, view, claim } = conditions;
+/** The key of the records of an encoded append, without decoding them; undefined: they have none. */
+export function peekKey(bytes: Uint8Array): string | undefined {
+  return optionsOf(bytes)?.key;
+}
+
+function flagsOf({ key, delayMillis, conditions }: AppendOptions): number {
+  const flags = (key === undefined ? 0 : hasKey) | (delayMillis === undefined ? 0 : hasDelay);
+  if (conditions === undefined) return flags;
+  const { expectSeq, fence, view, claim, lastOfKey } = conditions;
   return (
+    flags |
     (expectSeq === null ? 0 : hasExpectSeq) |
     (fence === null ? 0 : hasFence) |
     (view === null ? 0 : hasView) |
-    (claim === undefined ? 0 : hasClaim)
+    (claim === undefined ? 0 : hasClaim) |
+    (lastOfKey === undefined ? 0 : hasLastOfKey)
   );
 }
 
-function writeConditions(writer: ByteWriter, conditions: AppendConditions | undefined): void {
-  writer.u8(flagsOf(conditions));
-  if (conditions === undefined) return;
-  const { expectSeq, fence, view: number, claim } = conditions;
-  if (expectSeq !== null) writer.u64(expectSeq);
-  if (fence !== null) writer.u64(fence);
-  if (number !== null) writer.u64(number);
-  if (claim === undefined) return;
-  writer.u64(claim.createRevision);
-  writer.bytes(claim.key, commandBytesMax, 'key');
+/** Each flag below `hasKey` stands for one number. */
+function numberBytes(flags: number): number {
+  let bytes = 0;
+  for (let rest = flags % hasKey; rest > 0; rest >>= 1) bytes += 8 * (rest & 1);
+  return bytes;
 }
 
-/** Decodes the conditions, after `nameOfAppend` has checked the flags; null: there are none. */
-function conditionsOf(bytes: Uint8Array): AppendConditions | null {
-  let at = headBytes + (bytes[2] === 0 ? 0 : tagBytes);
-  const flags = bytes[at++] as number;
+function writeOptions(writer: ByteWriter, options: AppendOptions): void {
+  const flags = flagsOf(options);
+  writer.u8(flags);
+  if (flags === 0) return;
+  const { expectSeq, fence, view: number, claim, lastOfKey } = options.conditions ?? {};
+  const { key, delayMillis } = options;
+  for (const each of [expectSeq, fence, number, claim?.createRevision, lastOfKey, delayMillis]) {
+    if (each !== undefined && each !== null) writer.u64(each);
+  }
+  if (claim !== undefined) writer.bytes(claim.key, commandBytesMax, 'key');
+  if (key !== undefined) writer.utf8(key, commandBytesMax, 'key');
+}
+
+/** Decodes the optional fields, after `nameOfAppend` has checked the flags; null: there are none. */
+function optionsOf(bytes: Uint8Array): AppendOptions | null {
+  const at = headBytes + (bytes[2] === 0 ? 0 : tagBytes);
+  const flags = bytes[at] as number;
   if (flags === 0) return null;
-  const next = (flag: number): number | null => {
-    if ((flags & flag) === 0) return null;
-    at += 8;
-    return u64At(bytes, at - 8);
-  };
-  const numbers = { expectSeq: next(hasExpectSeq), fence: next(hasFence), view: next(hasView) };
+  const reader = new ByteReader(bytes, at + 1);
+  const next = (flag: number): number | null => ((flags & flag) === 0 ? null : reader.u64());
+  const always = { expectSeq: next(hasExpectSeq), fence: next(hasFence), view: next(hasView) };
   const createRevision = next(hasClaim);
-  if (createRevision === null) return numbers;
-  const key = view(bytes, at + 4, u32At(bytes, at));
-  return { ...numbers, claim: { key, createRevision } };
+  const lastOfKey = next(hasLastOfKey);
+  const delayMillis = next(hasDelay);
+  const conditions = {
+    ...always,
+    ...(createRevision !== null && {
+      claim: { key: reader.bytes(commandBytesMax, 'key'), createRevision },
+    }),
+    ...(lastOfKey !== null && { lastOfKey }),
+  };
+  return {
+    ...((flags & hasKey) !== 0 && { key: reader.utf8(commandBytesMax, 'key') }),
+    ...(delayMillis !== null && { delayMillis }),
+    ...(flags % hasDelay !== 0 && { conditions }),
+  };
 }
 
 /** Returns the position of the length of the stream's name. */
@@ -187,15 +223,17 @@ function nameOfAppend(bytes: Uint8Array): number {
   const flag = bytes[2] as number;
   if (flag > 1) throw new WireError(`a flag of value ${flag}`);
   const flagsAt = headBytes + (flag === 1 ? tagBytes : 0);
-  return flagsAt + conditionsLength(bytes, flagsAt);
+  return flagsAt + optionsLength(bytes, flagsAt);
 }
 
-/** The size of the conditions with their flags. */
-function conditionsLength(bytes: Uint8Array, at: number): number {
+/** The size of the optional fields with their flags. */
+function optionsLength(bytes: Uint8Array, at: number): number {
   const flags = bytes[at] ?? 0;
-  if (flags > 15) throw new WireError(`an append with conditions ${flags}`);
-  const numbers = 1 + 8 * (conditionCounts[flags] as number);
-  return (flags & hasClaim) === 0 ? numbers : numbers + 4 + u32At(bytes, at + numbers);
+  if (flags >= 2 * hasKey) throw new WireError(`an append with flags ${flags}`);
+  let length = 1 + numberBytes(flags);
+  if ((flags & hasClaim) !== 0) length += 4 + u32At(bytes, at + length);
+  if ((flags & hasKey) !== 0) length += 4 + u32At(bytes, at + length);
+  return length;
 }
 
 /** Returns the start of the complete table of ends. The four bytes before it are the count. */
@@ -404,6 +442,12 @@ const rows: RowFormats<StreamRows> = {
   },
   marks: { code: 11, place: 'among', body: marks },
   runs: { code: 12, place: 'among', body: runs },
+  trim: { code: 23, place: 'among', body: record({ recordIndex: u64, index: u64 }) },
+  recordKey: {
+    code: 24,
+    place: 'among',
+    body: record({ key: text(recordKeyBytesMax, 'key'), seqs: numbers }),
+  },
 };
 
 /** See the head of the file. */

@@ -7,9 +7,57 @@
 
 import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { AppendConditions, Retention, StreamChange } from '../commands/commands.js';
+import {
+  batchRecordsMax,
+  commandBytesMax,
+  leaseTtlMillisMax,
+  recordKeyBytesMax,
+} from '../../base/limits.js';
+import { utf8Length } from '../../base/utf8.js';
+import type { Retention, StreamChange } from '../commands/commands.js';
+import type { AppendConditions, AppendOp } from '../commands/key-commands.js';
 import type { Stream } from './stream.js';
 import { streamViewsMax } from './stream-views.js';
+
+/** The error for more records than one entry may have. */
+export const tooManyRecords: ErrorInfo = {
+  code: 'TOO_LARGE',
+  message: `an append has at most ${batchRecordsMax} records`,
+};
+
+/** Returns why no stream accepts this append; null when its form is right. */
+export function recordsFault({ records, key, delayMillis }: AppendOp): ErrorInfo | null {
+  if (records.length === 0) return bad('an append needs at least one record');
+  if (records.length > batchRecordsMax) return tooManyRecords;
+  if (payloadBytes(records) > commandBytesMax) {
+    return { code: 'TOO_LARGE', message: `an append has at most ${commandBytesMax} bytes` };
+  }
+  if (key !== undefined && (key === '' || utf8Length(key) > recordKeyBytesMax)) {
+    return bad(`the key of a record has 1 to ${recordKeyBytesMax} bytes`);
+  }
+  if (delayMillis === undefined || (delayMillis >= 1 && delayMillis <= leaseTtlMillisMax)) {
+    return null;
+  }
+  return bad(`a delay is 1 to ${leaseTtlMillisMax} ms`);
+}
+
+/** Bytes of all these records. */
+export function payloadBytes(records: readonly Uint8Array[]): number {
+  let bytes = 0;
+  for (let i = 0; i < records.length; i++) bytes += (records[i] as Uint8Array).length;
+  return bytes;
+}
+
+/** Returns why the condition on the last record of a key does not hold; null when it does. */
+export function lastOfKeyFault(stream: Stream | undefined, append: AppendOp): ErrorInfo | null {
+  const { key, conditions } = append;
+  if (conditions?.lastOfKey === undefined) return null;
+  if (key === undefined) return bad('a condition on the last record of a key needs a key');
+  const expected = stream?.lastOfKey(key) ?? 0;
+  if (expected === conditions.lastOfKey) return null;
+  const message = `the last record of this key is ${expected}, not ${conditions.lastOfKey}`;
+  return { code: 'CONFLICT', message, expected };
+}
 
 /** Returns why records cannot be appended; null when they can. */
 export function appendFault(

@@ -13,11 +13,14 @@ import type { Index } from '../../raft/types.js';
 import type { RecordPlace, Retention, StreamState } from '../commands/commands.js';
 import type {
   OffsetIndexRow,
+  RecordKeyRow,
   StreamRow,
   StreamRows,
   TimeIndexRow,
+  TrimRow,
 } from '../snapshot/state-rows.js';
 import { OffsetIndex } from './offset-index.js';
+import { RecordKeys, type SeqRange } from './record-keys.js';
 import { StreamViews } from './stream-views.js';
 import { type Interval, TimeIndex } from './time-index.js';
 
@@ -33,6 +36,9 @@ export class Stream {
   readonly #marks: TimeIndex;
   #fence = 0;
   #retention = unlimited;
+  /** Null: no kept record has a key. */
+  #keys: RecordKeys | null = null;
+  #lastTrim: TrimRow | null = null;
 
   /** @param of the stream to copy; null: create an empty one */
   constructor(name: string, epoch: number, of: Stream | null = null) {
@@ -49,6 +55,8 @@ export class Stream {
     this.#marks = of.#marks.copy();
     this.#fence = of.#fence;
     this.#retention = of.#retention;
+    this.#keys = of.#keys === null ? null : new RecordKeys(of.#keys);
+    this.#lastTrim = of.#lastTrim;
   }
 
   /** The first kept record; `nextSeq` when there is none. */
@@ -76,6 +84,16 @@ export class Stream {
     return this.#runs.bytes + this.#marks.heldBytes;
   }
 
+  /** Bytes of the index of its record keys, which is in the heap. */
+  get heapBytes(): number {
+    return this.#keys?.bytesWith(this.nextSeq - this.firstSeq) ?? 0;
+  }
+
+  /** Null: it was never trimmed. */
+  get lastTrim(): TrimRow | null {
+    return this.#lastTrim;
+  }
+
   /** The state that clients see. */
   state(): StreamState {
     return {
@@ -97,8 +115,26 @@ export class Stream {
     assert(!this.views.isSealed, 'a sealed view takes no record');
     const seq = this.#runs.append(index, records);
     this.#marks.append(seq, timeMillis, bytes);
-    if (this.#retention !== unlimited) this.#retain();
+    if (this.#retention !== unlimited) this.#retain(index);
     return seq;
+  }
+
+  /** Sets the key of a new record. Call it in the order of the records. */
+  setKey(seq: number, key: string): void {
+    this.#keys ??= new RecordKeys();
+    this.#keys.add(key, seq);
+  }
+
+  /** The last kept record with this key; 0: there is none. */
+  lastOfKey(key: string): number {
+    return this.#keys?.last(key, this.firstSeq) ?? 0;
+  }
+
+  /** See `RecordKeys.find`. */
+  locateKey(key: string, [from, end]: SeqRange, limit: number, backwards: boolean): RecordPlace[] {
+    const range = [Math.max(from, this.firstSeq), end] as const;
+    const seqs = this.#keys?.find(key, range, limit, backwards) ?? [];
+    return seqs.flatMap((seq) => this.locate(seq, 1));
   }
 
   /** Activates a fence. An older one has no effect. */
@@ -118,10 +154,15 @@ export class Stream {
     this.views.trim(this.firstSeq);
   }
 
-  /** Deletes the records below `beforeSeq`, at most all. No effect below the first kept one. */
-  trim(beforeSeq: number): void {
+  /** Deletes the records below `beforeSeq`, at most all. No effect below the first kept one.
+   * @param index the entry that is being applied */
+  trim(beforeSeq: number, index: Index): void {
     const seq = Math.min(beforeSeq, this.nextSeq);
     if (seq <= this.firstSeq) return;
+    const [last] = this.locate(seq - 1, 1);
+    this.#lastTrim = { kind: 'trim', recordIndex: (last as RecordPlace).index, index };
+    if (seq === this.nextSeq) this.#keys = null;
+    else this.#keys?.trim(seq, seq - this.firstSeq);
     this.#runs.trim(seq);
     if (seq === this.nextSeq) this.#marks.trimAll();
     else this.#marks.trim(seq);
@@ -168,12 +209,19 @@ export class Stream {
     yield* this.views.rows();
     yield* this.#marks.rowsKept();
     yield* this.#runs.rows();
+    if (this.#lastTrim !== null) yield this.#lastTrim;
+    yield* this.#keys?.rows([firstSeq, nextSeq]) ?? [];
   }
 
-  /** Restores a row of marks or runs. @throws StateRowError when it does not fit. */
-  restorePart(row: TimeIndexRow | OffsetIndexRow): void {
+  /** Restores a row of one of its parts. @throws StateRowError when it does not fit. */
+  restorePart(row: TimeIndexRow | OffsetIndexRow | TrimRow | RecordKeyRow): void {
     if (row.kind === 'marks') this.#marks.restoreTimeIndex(row);
-    else this.#runs.restoreOffsetIndex(row);
+    else if (row.kind === 'runs') this.#runs.restoreOffsetIndex(row);
+    else if (row.kind === 'trim') this.#lastTrim = row;
+    else {
+      this.#keys ??= new RecordKeys();
+      this.#keys.restore(row);
+    }
   }
 
   /** Called after the last row. @param lastIndex the end of the log. @throws StateRowError when the
@@ -187,11 +235,11 @@ export class Stream {
     this.setRetention(retention);
   }
 
-  #retain(): void {
+  #retain(index: Index): void {
     const { recordsMax, bytesMax } = this.#retention;
-    if (recordsMax !== null) this.trim(this.nextSeq - recordsMax);
+    if (recordsMax !== null) this.trim(this.nextSeq - recordsMax, index);
     if (bytesMax !== null && this.#marks.bytes > bytesMax) {
-      this.trim(this.#marks.firstWithin(bytesMax));
+      this.trim(this.#marks.firstWithin(bytesMax), index);
     }
   }
 }

@@ -7,7 +7,7 @@
 import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { batchRecordsMax, commandBytesMax, counterMax } from '../../base/limits.js';
+import { batchRecordsMax, counterMax } from '../../base/limits.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import type {
   Append,
@@ -19,13 +19,20 @@ import type {
   StreamCommand,
   StreamState,
 } from '../commands/commands.js';
-import type { Claim } from '../commands/key-commands.js';
+import type { AppendOp, AppendOpResult, Claim } from '../commands/key-commands.js';
 import { refused, refusedWith } from '../commands/refused.js';
 import { streamNameFault } from '../commands/stream-name.js';
 import { StateRowError, type StreamRow, type StreamRows } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { Stream } from './stream.js';
-import { appendFault, changeFault } from './stream-validation.js';
+import {
+  appendFault,
+  changeFault,
+  lastOfKeyFault,
+  payloadBytes,
+  recordsFault,
+  tooManyRecords,
+} from './stream-validation.js';
 import { TimeCheckpoints } from './time-checkpoints.js';
 
 /** Most places in one result: about half a megabyte of objects. */
@@ -59,10 +66,11 @@ type StreamTree = InstanceType<typeof sortedBTree.default<string, Stream>>;
 /** Estimated bytes of a stream without records in V8. */
 const streamCost = 1500;
 
-/** The part of the machine that streams use. */
+/** The parts of the machine that streams use. */
 interface StreamParts {
   /** Returns why a claim does not hold; null: it holds. */
   readonly keys: { claimFault(claim: Claim): ErrorInfo | null };
+  readonly groups: { delay(stream: string, seq: number, delayMillis: number): void };
 }
 
 /** The streams of a machine. Before you change a stream, get it from `own`. */
@@ -75,6 +83,8 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   /** Streams with an age limit: time alone may trim them. */
   readonly #aging = new Set<Stream>();
   readonly #timeCheckpoints = new TimeCheckpoints();
+  /** Streams that have got records since `takeGrown`. This is not part of the state. */
+  readonly #grown = new Set<string>();
   /** The shortest age limit. */
   #shortestAgeMillis = Number.POSITIVE_INFINITY;
   /** Whether a stream with an age limit may contain records. */
@@ -124,14 +134,14 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   }
 
   /** Changes a stream from `own`. The change must have passed stream-validation.ts. */
-  change(stream: Stream, change: StreamChange): void {
+  change(stream: Stream, change: StreamChange, index: Index): void {
     switch (change.kind) {
       case 'seal':
         return stream.seal();
       case 'openView':
         return stream.openView();
       case 'trim':
-        return stream.trim(change.beforeSeq);
+        return stream.trim(change.beforeSeq, index);
       case 'setRetention':
         stream.setRetention(change);
         if (change.ageMillisMax === null) this.#aging.delete(stream);
@@ -140,6 +150,13 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
       default:
         return unreachable(change);
     }
+  }
+
+  /** Deletes the records below `beforeSeq`, if there are any. @param index the present entry */
+  trim(name: string, beforeSeq: number, index: Index): void {
+    const stream = this.find(name);
+    if (stream !== undefined && beforeSeq > stream.firstSeq)
+      this.own(stream).trim(beforeSeq, index);
   }
 
   /**
@@ -153,7 +170,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     for (const stream of [...this.#aging]) {
       const ageMillisMax = stream.retention.ageMillisMax as number;
       const seq = stream.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
-      if (seq > stream.firstSeq) this.own(stream).trim(seq);
+      this.trim(stream.name, seq, index);
       this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
       this.#holdsAging ||= seq < stream.nextSeq;
     }
@@ -181,6 +198,21 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
       streams.push({ name, state: stream.state() });
     }
     return { streams, more: false };
+  }
+
+  /** The names that begin with `prefix`. */
+  *names(prefix: string): Generator<string> {
+    for (const name of this.#inOrder.keys(prefix)) {
+      if (!name.startsWith(prefix)) return;
+      yield name;
+    }
+  }
+
+  /** The names of the streams that have got records since the last call. */
+  takeGrown(): readonly string[] {
+    const names = [...this.#grown];
+    this.#grown.clear();
+    return names;
   }
 
   /** See `Stream.locate`. Returns at most `locatedRecordsMax` places. */
@@ -236,39 +268,86 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     return stream;
   }
 
+  /** Returns why the appends of one entry are not possible; null: they are. */
+  appendsFault(appends: readonly AppendOp[]): ErrorInfo | null {
+    let count = 0;
+    for (const append of appends) {
+      const fault = this.#appendFault(append, this.find(append.stream));
+      if (fault !== null) return fault;
+      count += append.records.length;
+    }
+    return count > batchRecordsMax ? tooManyRecords : null;
+  }
+
+  /** Executes the appends of one entry, which must have passed `appendsFault`. */
+  appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[] {
+    const nextSeqs = new Map<string, number>();
+    for (const name of new Set(appends.map(({ stream }) => stream))) {
+      const records = appends.flatMap((append) => (append.stream === name ? append.records : []));
+      nextSeqs.set(name, this.#grow(meta, this.#toChange(name, this.find(name)), records));
+    }
+    return appends.map((append) => {
+      const firstSeq = nextSeqs.get(append.stream) as number;
+      const lastSeq = firstSeq + append.records.length - 1;
+      nextSeqs.set(append.stream, lastSeq + 1);
+      this.#finish(append, this.find(append.stream) as Stream, firstSeq);
+      return { kind: 'appended', firstSeq, lastSeq };
+    });
+  }
+
   /** An append without conditions to an existing stream is the hot path of the whole system: one
    * lookup, and no allocation except the reply. */
-  #append(meta: ApplyMeta, { stream: name, records, conditions }: Append): Reply {
+  #append(meta: ApplyMeta, append: Append): Reply {
+    const found = this.find(append.stream);
+    const fault = this.#appendFault(append, found);
+    if (fault !== null) return refusedWith(meta, fault);
+    const stream = this.#toChange(append.stream, found);
+    const firstSeq = this.#grow(meta, stream, append.records);
+    this.#finish(append, stream, firstSeq);
+    const lastSeq = firstSeq + append.records.length - 1;
+    return { kind: 'appended', firstSeq, lastSeq, index: meta.index, term: meta.term };
+  }
+
+  #appendFault(append: AppendOp, stream: Stream | undefined): ErrorInfo | null {
+    const { conditions } = append;
     const claim = conditions?.claim;
     const held = claim === undefined ? null : this.#parts.keys.claimFault(claim);
-    if (held !== null) return refusedWith(meta, held);
-    const count = records.length;
-    if (count === 0) return refused(meta, 'BAD_REQUEST', 'an append needs at least one record');
-    if (count > batchRecordsMax) {
-      return refused(meta, 'TOO_LARGE', `an append has at most ${batchRecordsMax} records`);
-    }
-    let bytes = 0;
-    for (let i = 0; i < count; i++) bytes += (records[i] as Uint8Array).length;
-    if (bytes > commandBytesMax) {
-      return refused(meta, 'TOO_LARGE', `an append has at most ${commandBytesMax} bytes`);
-    }
-    let stream = this.find(name);
-    if (stream === undefined) {
-      // The names of existing streams were checked at their creation.
-      const fault = streamNameFault(name);
-      if (fault !== null) return refused(meta, 'BAD_REQUEST', fault);
-    }
+    const fault = held ?? recordsFault(append);
+    if (fault !== null) return fault;
+    // The names of existing streams were checked at their creation.
+    const message = stream === undefined ? streamNameFault(append.stream) : null;
+    if (message !== null) return { code: 'BAD_REQUEST', message };
     if (conditions !== undefined || stream?.views.isSealed === true) {
-      const error = appendFault(stream, conditions);
-      if (error !== null) return refusedWith(meta, error);
+      return appendFault(stream, conditions) ?? lastOfKeyFault(stream, append);
     }
-    stream = stream === undefined ? this.make(name) : this.own(stream);
-    const firstSeq = stream.append(meta.index, meta.timeMillis, count, bytes);
-    const lastSeq = firstSeq + count - 1;
-    assert(lastSeq < counterMax, 'a sequence can be counted');
+    return null;
+  }
+
+  #toChange(name: string, found: Stream | undefined): Stream {
+    return found === undefined ? this.make(name) : this.own(found);
+  }
+
+  /** Adds all records of an entry to a stream. @returns the sequence of the first one. */
+  #grow({ index, timeMillis }: ApplyMeta, stream: Stream, records: readonly Uint8Array[]): number {
+    this.#grown.add(stream.name);
+    const firstSeq = stream.append(index, timeMillis, records.length, payloadBytes(records));
+    assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
+    return firstSeq;
+  }
+
+  /** Applies the fence, the key and the delay of an append. */
+  #finish(
+    { records, key, delayMillis, conditions }: AppendOp,
+    stream: Stream,
+    first: number,
+  ): void {
     const fence = conditions?.fence ?? null;
     if (fence !== null) stream.raiseFence(fence);
-    return { kind: 'appended', firstSeq, lastSeq, index: meta.index, term: meta.term };
+    if (key === undefined && delayMillis === undefined) return;
+    for (let seq = first; seq < first + records.length; seq++) {
+      if (key !== undefined) stream.setKey(seq, key);
+      if (delayMillis !== undefined) this.#parts.groups.delay(stream.name, seq, delayMillis);
+    }
   }
 
   #doChange(meta: ApplyMeta, { stream: name, change }: ChangeStream): Reply {
@@ -277,9 +356,9 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     if (fault !== null) return refused(meta, 'BAD_REQUEST', fault);
     const error = changeFault(known, change);
     if (error !== null) return refusedWith(meta, error);
-    const stream = known === undefined ? this.make(name) : this.own(known);
-    this.change(stream, change);
+    const stream = this.#toChange(name, known);
     const { index, term } = meta;
+    this.change(stream, change, index);
     return { kind: 'streamChanged', state: stream.state(), index, term };
   }
 

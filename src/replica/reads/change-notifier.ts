@@ -7,15 +7,17 @@ import type { Machine } from '../../machine/machine.js';
 import type { ClientWatches, ReplicaApi, WatchListener } from '../api.js';
 import { KeyWatches } from './key-watches.js';
 import type { LocalReadsDeps } from './local-reads.js';
+import { StreamChanges } from './stream-changes.js';
 
 /** The notifications of one server. */
-export class ChangeNotifier implements Pick<ReplicaApi, 'onAppended' | 'watches'> {
-  readonly #streams = new AppendListeners();
+export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {
+  readonly streams: StreamChanges;
   readonly #keys: KeyWatches;
   /** Null: this server is in no cluster yet. */
   #machine: Machine | null = null;
 
   constructor({ clock, serving }: LocalReadsDeps) {
+    this.streams = new StreamChanges({ clock, serving });
     this.#keys = new KeyWatches({
       clock,
       book: () => this.#machine?.keyChanges ?? null,
@@ -26,53 +28,20 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'onAppended' | 'watches'
     });
   }
 
-  onAppended(stream: string, changed: () => void): () => void {
-    return this.#streams.add(stream, changed);
-  }
-
   watches(listener: WatchListener): ClientWatches {
     return this.#keys.of(listener);
   }
 
   /** A slice of entries was applied. */
   applied(): void {
-    this.#streams.applied((stream) => this.#machine?.stream(stream)?.nextSeq ?? 1);
+    this.streams.applied();
     this.#keys.applied();
   }
 
   /** Replaces the machine, after a snapshot was installed. */
   renewed(machine: Machine): void {
     this.#machine = machine;
+    this.streams.renewed(machine);
     this.#keys.renewed();
-  }
-}
-
-/** Calls the listeners of a stream that has grown, once per slice of applied entries. */
-class AppendListeners {
-  readonly #listeners = new Map<string, Set<() => void>>();
-  /** The `nextSeq` of each stream when its listeners were last called. */
-  readonly #reportedNextSeq = new Map<string, number>();
-
-  /** Calls `changed` whenever the stream has grown. @returns a function that ends this. */
-  add(stream: string, changed: () => void): () => void {
-    const listeners = this.#listeners.get(stream) ?? new Set();
-    this.#listeners.set(stream, listeners);
-    listeners.add(changed);
-    return () => {
-      listeners.delete(changed);
-      if (listeners.size > 0) return;
-      this.#listeners.delete(stream);
-      this.#reportedNextSeq.delete(stream);
-    };
-  }
-
-  /** A slice of entries was applied. @param nextSeqOf the present `nextSeq` of a stream */
-  applied(nextSeqOf: (stream: string) => number): void {
-    for (const [stream, listeners] of this.#listeners) {
-      const nextSeq = nextSeqOf(stream);
-      if (this.#reportedNextSeq.get(stream) === nextSeq) continue;
-      this.#reportedNextSeq.set(stream, nextSeq);
-      for (const changed of [...listeners]) changed();
-    }
   }
 }

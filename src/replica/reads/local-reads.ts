@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
 import type { StreamState } from '../../machine/commands/commands.js';
+import type { GroupState } from '../../machine/commands/group-commands.js';
 import type {
   KeyResult,
   RangeOp,
@@ -45,6 +46,7 @@ type Reading =
   | 'splitAt'
   | 'tail'
   | 'streams'
+  | 'groups'
   | 'readKeys'
   | 'lease'
   | 'leases'
@@ -101,6 +103,16 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
     this.#behindBarrier(consistency, answer, ({ machine }) => {
       const page = { prefix, after, limit: Math.min(limit, streamsListedMax) };
       answer({ ok: true, value: machine.streams(page) });
+    });
+  }
+
+  groups(
+    stream: string,
+    consistency: Consistency,
+    answer: (outcome: Outcome<readonly GroupState[]>) => void,
+  ): void {
+    this.#behindBarrier(consistency, answer, ({ machine }) => {
+      answer({ ok: true, value: machine.groups.list(stream) });
     });
   }
 

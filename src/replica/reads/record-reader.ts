@@ -10,12 +10,12 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPlace } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
-import { peekRecord } from '../../machine/streams/stream-format.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Entry } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { ReadRange, StreamRecord } from '../../wire/client/client-messages.js';
+import { type RecordContent, recordsIn } from '../../wire/log/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
 
 /** The most records in one answer. */
@@ -36,14 +36,18 @@ const spanEntriesFirst = 64;
 /** Records further apart in the log than this are read separately. */
 const gapEntriesMax = 32;
 
-interface Job {
+/** The place of a record, with the name of its stream. */
+export interface StreamPlace extends RecordPlace {
   readonly stream: string;
+}
+
+type Answer = (outcome: Outcome<readonly StreamRecord[]>) => void;
+
+interface Job {
+  /** The stream of the place at this position. */
+  readonly streamAt: (at: number) => string;
   /** In the order of the answer. */
   readonly places: readonly RecordPlace[];
-  readonly nextSeq: number;
-  readonly firstSeq: number;
-  /** How many records were requested and exist. */
-  readonly wanted: number;
   readonly bytesMax: number;
   readonly records: StreamRecord[];
   bytes: number;
@@ -51,7 +55,7 @@ interface Job {
   isFull: boolean;
   /** How many log entries to read at once. */
   spanEntries: number;
-  readonly answer: (outcome: Outcome<RecordsRead>) => void;
+  readonly answer: Answer;
 }
 
 /** Reads records for fronts. */
@@ -74,24 +78,48 @@ export class RecordReader {
     });
   }
 
+  /** Reads the records at these places, which must ascend in the log, as many as fit in one
+   * answer. */
+  readPlaces(places: readonly StreamPlace[], answer: Answer): void {
+    const streamAt = (at: number): string => (places[at] as StreamPlace).stream;
+    this.#begin({ streamAt, places, answer }, { backwards: false, bytesMax: 0 });
+  }
+
   #readFrom(
     stream: string,
-    span: RecordSpan,
-    { backwards, limit, bytesMax }: ReadRange,
+    { firstSeq, nextSeq, start }: RecordSpan,
+    range: ReadRange,
     answer: (outcome: Outcome<RecordsRead>) => void,
   ): void {
-    const { firstSeq, nextSeq, start } = span;
-    const there = backwards ? start - firstSeq + 1 : nextSeq - start;
-    const wanted = Math.max(0, Math.min(limit, there));
+    const { machine } = this.#source;
+    const { key, backwards, limit } = range;
+    const [fromSeq, endSeq] = backwards ? [firstSeq, start + 1] : [start, nextSeq];
+    let wanted = Math.max(0, Math.min(limit, endSeq - fromSeq));
     const count = Math.min(wanted, recordsMax);
-    const lowest = backwards ? start - count + 1 : start;
-    const places = count === 0 ? [] : this.#source.machine.locate(stream, lowest, count);
+    let found: readonly RecordPlace[];
+    if (key === undefined)
+      found = machine.locate(stream, backwards ? endSeq - count : fromSeq, count);
+    else {
+      found = machine.locateKey(stream, { key, range: [fromSeq, endSeq], limit: count, backwards });
+      if (found.length < count) wanted = found.length;
+    }
+    const done: Answer = (outcome) => {
+      if (!outcome.ok) return answer(outcome);
+      const records = outcome.value;
+      const complete = records.length === wanted;
+      answer({ ok: true, value: { records, nextSeq, firstSeq, complete } });
+    };
+    const places = backwards ? found.toReversed() : found;
+    this.#begin({ streamAt: () => stream, places, answer: done }, range);
+  }
+
+  #begin(
+    { streamAt, places, answer }: Pick<Job, 'streamAt' | 'places' | 'answer'>,
+    { backwards, bytesMax }: Pick<ReadRange, 'backwards' | 'bytesMax'>,
+  ): void {
     this.#fill({
-      stream,
-      places: backwards ? places.toReversed() : places,
-      nextSeq,
-      firstSeq,
-      wanted,
+      streamAt,
+      places,
       bytesMax: bytesMax === 0 ? answerBytesMax : Math.min(bytesMax, answerBytesMax),
       records: [],
       bytes: 0,
@@ -108,9 +136,7 @@ export class RecordReader {
       if (entries === null) return this.#fillFromDisk(job, first, last);
       take(job, entries);
     }
-    const { records, nextSeq, firstSeq, wanted } = job;
-    const complete = records.length === wanted;
-    job.answer({ ok: true, value: { records, nextSeq, firstSeq, complete } });
+    job.answer({ ok: true, value: job.records });
   }
 
   /** The last entries read from disk, if they contain the next record. They never change. */
@@ -131,7 +157,7 @@ export class RecordReader {
       const isStuck = job.records.length === before && !job.isFull;
       if (error !== null || (isStuck && first === last)) {
         const place = job.places[before] as RecordPlace;
-        const errorInfo = missingError(this.#source, job.stream, place, error);
+        const errorInfo = missingError(this.#source, job.streamAt(before), place, error);
         return job.answer({ ok: false, error: errorInfo });
       }
       // A read backwards that was cut short (by size, or because the newest entries are not on this
@@ -160,24 +186,30 @@ function nextInterval(job: Job): { readonly first: number; readonly last: number
 /** Takes the next records that are in these entries, which have consecutive indexes. */
 function take(job: Job, entries: readonly Entry[]): void {
   const firstIndex = entries[0]?.index ?? 0;
+  let open: { entry: Entry; stream: string; at: (offset: number) => RecordContent } | undefined;
   for (;;) {
     const place = job.places[job.records.length];
     const entry = place === undefined ? undefined : entries[place.index - firstIndex];
     if (place === undefined || entry === undefined) return;
-    const data = peekRecord(entry.data, place.offset);
+    const stream = job.streamAt(job.records.length);
+    if (open?.entry !== entry || open.stream !== stream) {
+      open = { entry, stream, at: recordsIn(entry.data, stream) };
+    }
+    const { data, key } = open.at(place.offset);
     if (job.records.length > 0 && job.bytes + data.length > job.bytesMax) {
       job.isFull = true;
       return;
     }
     const { index, term, timeMillis } = entry;
-    job.records.push({ seq: place.seq, index, term, timeMillis, data });
+    const record = { seq: place.seq, index, term, timeMillis, data };
+    job.records.push(key === undefined ? record : { ...record, key });
     job.bytes += data.length;
   }
 }
 
 /** What records are read from. */
 export interface RecordSource {
-  readonly machine: Pick<Machine, 'stream' | 'locate' | 'timeInterval'>;
+  readonly machine: Pick<Machine, 'stream' | 'locate' | 'locateKey' | 'timeInterval'>;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
   readonly store: Pick<LogStore, 'read'>;
 }

@@ -9,10 +9,13 @@ import {
   batchRecordsMax,
   commandBytesMax,
   frameBytesMax,
+  groupsMax,
   keyBytesMax,
+  recordKeyBytesMax,
   streamsListedMax,
 } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
+import type { GroupState } from '../../machine/commands/group-commands.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
 import { reply as machineReply } from '../../machine/formats.js';
 import { keyOp, keyResult, keyValue } from '../../machine/keys/key-format.js';
@@ -52,6 +55,8 @@ import type {
   FollowOrigin,
   LeaseStatus,
   NamedStream,
+  PrefixPosition,
+  PrefixRecord,
   ReadRange,
   StreamRecord,
   WatchRow,
@@ -119,7 +124,15 @@ const start: Format<ReadRange['from']> = {
   read: (reader) => (flag.read(reader) ? { timeMillis: reader.u64() } : { seq: reader.u64() }),
 };
 
-const readRange = record<ReadRange>({ from: start, backwards: flag, limit: u64, bytesMax: u64 });
+const recordKey = maybe(text(recordKeyBytesMax, 'key'));
+const readRange = record<ReadRange>({
+  from: start,
+  backwards: flag,
+  limit: u64,
+  bytesMax: u64,
+  key: recordKey,
+});
+const position = record<PrefixPosition>({ index: u64, stream, seq: u64, beganAt: optional(u64) });
 
 const question: Format<RangeOp | TxnOp> = {
   write: (writer, op) => keyOp.write(writer, op),
@@ -140,8 +153,18 @@ const request = union<ClientRequest, 'type'>(
     read: { code: 2, body: record({ ...id, stream, range: readRange, consistency }) },
     follow: {
       code: 3,
-      body: record({ ...id, stream, fromSeq: u64, credit: u64, origin: maybe(origin) }),
+      body: record({
+        ...id,
+        stream,
+        fromSeq: u64,
+        credit: u64,
+        origin: maybe(origin),
+        key: recordKey,
+      }),
     },
+    followPrefix: { code: 30, body: record({ ...id, prefix: stream, position, credit: u64 }) },
+    awaitGroup: { code: 31, body: record({ ...id, stream, group: stream }) },
+    groups: { code: 32, body: record({ ...id, stream, consistency }) },
     credit: { code: 4, body: record({ ...id, amount: u64 }) },
     cancel: { code: 5, body: record(id) },
     status: { code: 8, body: record(id) },
@@ -185,46 +208,49 @@ type Records = Extract<ClientReply, { readonly type: 'records' }>;
 /** Bytes of next and first sequence, flag and count, before the records. */
 const tableHeadBytes = 21;
 
-/** Bytes of a record's numbers, and of the length of its data. */
-const recordHeadBytes = 36;
+/** Bytes of a record's numbers, of the length of its data, and of the flag for its key. */
+const recordHeadBytes = 37;
 
 /** Encoded by hand, because readers receive mostly these. */
-const records: Format<Omit<Records, 'type'>> = {
-  write: (writer, reply) => {
-    checkSize(reply.records.length, batchRecordsMax, 'records');
-    writer.u64(reply.id);
-    writer.u64(reply.nextSeq);
-    writer.u64(reply.firstSeq);
-    writer.u8(reply.complete ? 1 : 0);
-    writer.u32(reply.records.length);
-    for (const each of reply.records) {
-      writer.u64(each.seq);
-      writer.u64(each.index);
-      writer.u64(each.term);
-      writer.u64(each.timeMillis);
-      writer.bytes(each.data, commandBytesMax, 'record');
-    }
+const streamRecord: Format<StreamRecord> = {
+  write: (writer, each) => {
+    writer.u64(each.seq);
+    writer.u64(each.index);
+    writer.u64(each.term);
+    writer.u64(each.timeMillis);
+    writer.bytes(each.data, commandBytesMax, 'record');
+    recordKey.write(writer, each.key as string);
   },
   read: (reader) => {
-    const head = { id: reader.u64(), nextSeq: reader.u64(), firstSeq: reader.u64() };
-    const complete = flag.read(reader);
-    const count = reader.u32();
-    checkSize(count, batchRecordsMax, 'records');
-    const rows: StreamRecord[] = [];
-    for (let left = count; left > 0; left--) {
-      rows.push({
-        seq: reader.u64(),
-        index: reader.u64(),
-        term: reader.u64(),
-        timeMillis: reader.u64(),
-        data: reader.bytes(commandBytesMax, 'record'),
-      });
-    }
-    return { ...head, complete, records: rows };
+    const read = {
+      seq: reader.u64(),
+      index: reader.u64(),
+      term: reader.u64(),
+      timeMillis: reader.u64(),
+      data: reader.bytes(commandBytesMax, 'record'),
+    };
+    const named = recordKey.read(reader);
+    return named === undefined ? read : { ...read, key: named };
   },
 };
 
-/** The maximum length of a records reply, bytes. @throws WireError when that is over a frame. */
+const prefixRecord: Format<PrefixRecord> = {
+  write: (writer, each) => {
+    streamRecord.write(writer, each);
+    stream.write(writer, each.stream);
+  },
+  read: (reader) => ({ ...streamRecord.read(reader), stream: stream.read(reader) }),
+};
+
+const records = record<Omit<Records, 'type'>>({
+  ...id,
+  nextSeq: u64,
+  firstSeq: u64,
+  complete: flag,
+  records: list(u32, streamRecord, batchRecordsMax, 'records'),
+});
+
+/** The length of a records reply without its keys, bytes. @throws WireError when that is over a frame. */
 function recordsBytes({ records: rows }: Records): number {
   let size = headBytes + tableHeadBytes + rows.length * recordHeadBytes;
   for (let i = 0; i < rows.length; i++) size += (rows[i] as StreamRecord).data.length;
@@ -257,6 +283,14 @@ export function watchedBytes({ pair }: WatchRow): number {
   return rowHeadBytes + pair.key.length + pair.value.length;
 }
 
+const group = record<GroupState>({
+  name: stream,
+  firstOpenSeq: u64,
+  waiting: u64,
+  held: u64,
+  delayed: u64,
+  trimmed: u64,
+});
 const named = record<NamedStream>({ name: stream, state: streamState });
 const leaseStatus = record<LeaseStatus>({
   lease: u64,
@@ -300,6 +334,16 @@ const reply = union<ClientReply, 'type'>(
     refused: { code: 1, body: record({ ...id, error }) },
     commandReply: { code: 2, body: record({ ...id, reply: machineReply }) },
     records: { code: 3, body: records },
+    prefixRecords: {
+      code: 30,
+      body: record({
+        ...id,
+        beganAt: u64,
+        records: list(u32, prefixRecord, batchRecordsMax, 'records'),
+      }),
+    },
+    deliverable: { code: 31, body: record(id) },
+    groups: { code: 32, body: record({ ...id, groups: list(u32, group, groupsMax, 'groups') }) },
     status: { code: 5, body: record({ ...id, status: whole(encodeStatus, decodeStatus) }) },
     done: { code: 6, body: record({ ...id, message }) },
     goAway: { code: 7, body: record({ ...noId, error, addresses }) },

@@ -7,6 +7,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Reply, StreamState } from '../../machine/commands/commands.js';
+import type { GroupName, GroupState } from '../../machine/commands/group-commands.js';
 import type {
   KeyRange,
   KeyValue,
@@ -55,6 +56,23 @@ export interface StreamRecord {
   /** The leader's stamp, milliseconds since 1970. */
   readonly timeMillis: number;
   readonly data: Uint8Array;
+  /** Missing if it was appended without one. */
+  readonly key?: string;
+}
+
+/** A record with the name of its stream. */
+export interface PrefixRecord extends StreamRecord {
+  readonly stream: string;
+}
+
+/** A position among the records of several streams: after record `seq` of `stream`, which is in log
+ * entry `index`. With an empty `stream`: before all records of that entry. */
+export interface PrefixPosition {
+  readonly index: number;
+  readonly stream: string;
+  readonly seq: number;
+  /** Records that were trimmed by this entry or earlier are not missed. Null: by now. */
+  readonly beganAt: number | null;
 }
 
 /** A stream and its name. */
@@ -116,6 +134,8 @@ export interface ReadRange {
   readonly from: { readonly seq: number } | { readonly timeMillis: number };
   /** Reads towards the first record: falling sequences. */
   readonly backwards: boolean;
+  /** Only records with this key. @default all */
+  readonly key?: string;
   readonly limit: number;
   /** Bytes of records at most, but at least one record; 0: as many as fit an answer. */
   readonly bytesMax: number;
@@ -324,7 +344,27 @@ export type ClientRequest =
       /** TRIMMED if the stream continued with other records after this origin.
        * @default the reader came to `fromSeq` in this cluster */
       readonly origin?: FollowOrigin;
+      /** Only records with this key. A reply without records reports the position, as `nextSeq`.
+       * @default all */
+      readonly key?: string;
       readonly credit: number;
+    }
+  /** The same for all streams with a prefix, in the order of the log, in `prefixRecords` replies. */
+  | {
+      readonly type: 'followPrefix';
+      readonly id: number;
+      readonly prefix: string;
+      readonly position: PrefixPosition;
+      readonly credit: number;
+    }
+  /** Waits until a group has a record for a consumer. There is one reply: `deliverable`. */
+  | ({ readonly type: 'awaitGroup'; readonly id: number } & GroupName)
+  /** The consumer groups of a stream. */
+  | {
+      readonly type: 'groups';
+      readonly id: number;
+      readonly stream: string;
+      readonly consistency: Consistency;
     }
   /** Changes of keys from a revision on, in `watched` replies, for as long as the stream is
    * open. */
@@ -393,6 +433,15 @@ export type ClientReply =
       /** False in answers to `follow`, and if a size limit cut a `read` short of its own limit. */
       readonly complete: boolean;
     }
+  | {
+      readonly type: 'prefixRecords';
+      readonly id: number;
+      readonly records: readonly PrefixRecord[];
+      /** For the next `PrefixPosition`. */
+      readonly beganAt: number;
+    }
+  | { readonly type: 'deliverable'; readonly id: number }
+  | { readonly type: 'groups'; readonly id: number; readonly groups: readonly GroupState[] }
   | {
       readonly type: 'keysRead';
       readonly id: number;

@@ -7,9 +7,16 @@
 import { assert } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
 import type { Command } from '../../machine/commands/commands.js';
+import { leavesOf } from '../../machine/commands/key-commands.js';
 import type { SessionTag } from '../../machine/commands/session-tag.js';
 import { commandFormats } from '../../machine/formats.js';
-import { appendCode, commandVersion, decodeAppend } from '../../machine/streams/stream-format.js';
+import {
+  appendCode,
+  commandVersion,
+  decodeAppend,
+  peekKey,
+  peekRecord,
+} from '../../machine/streams/stream-format.js';
 import { ByteReader } from '../bytes/byte-reader.js';
 import { ByteWriter } from '../bytes/byte-writer.js';
 import { bodyReader } from '../bytes/format.js';
@@ -61,6 +68,37 @@ export function decodeCommand(bytes: Uint8Array): Command {
   const command = readBody(bytes[0] as number, reader);
   reader.expectEnd(command.op);
   return command;
+}
+
+/** The payload and key of a record. */
+export interface RecordContent {
+  readonly data: Uint8Array;
+  readonly key: string | undefined;
+}
+
+/**
+ * Returns the records of one stream in an encoded command, by their offset from 0. The result throws
+ * WireError for a record that does not exist.
+ */
+export function recordsIn(bytes: Uint8Array, stream: string): (offset: number) => RecordContent {
+  if (bytes[0] === appendCode) {
+    const key = peekKey(bytes);
+    return (offset) => ({ data: peekRecord(bytes, offset), key });
+  }
+  const command = decodeCommand(bytes);
+  const write = command.op === 'writeOnce' ? command.write : command;
+  // All appends to one stream are in one branch, so all of them were executed.
+  const ops = write.op === 'txn' || write.op === 'append' ? leavesOf(write) : [];
+  const records = ops.flatMap((op) =>
+    op.op === 'append' && op.stream === stream
+      ? op.records.map((data) => ({ data, key: op.key }))
+      : [],
+  );
+  return (offset) => {
+    const found = records[offset];
+    if (found === undefined) throw new WireError(`no record ${offset} of ${records.length}`);
+    return found;
+  };
 }
 
 /** Replaces the tag in the bytes of a command that has one. */

@@ -1,0 +1,178 @@
+/**
+ * The client's calls about consumer groups. `consume` runs one consumer (consumer.ts) after another:
+ * when a lease is lost, the next consumer continues under a new one.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { counterMax, streamNameBytesMax } from '../../base/limits.js';
+import { utf8Length } from '../../base/utf8.js';
+import type { GroupState } from '../../machine/commands/group-commands.js';
+import { takes } from '../arguments.js';
+import type { DoneReply } from '../link/backlog.js';
+import { AbortWatch } from '../support/abort.js';
+import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
+import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
+import { strange } from './caller.js';
+import {
+  Consumer,
+  type ConsumerDeps,
+  type ConsumerSettings,
+  type Delivered,
+  isTemporary,
+  type RunningHandlers,
+} from './consumer.js';
+import type { Lease } from './lease.js';
+import { LockCalls } from './lock-calls.js';
+
+/** The pause before a consumer continues under a new lease, milliseconds. */
+const restartMillis = 100;
+
+/** How long `close` waits for the last acknowledgements, milliseconds. */
+const closeMillisMax = 1000;
+
+const defaultLimits = { timeoutMillis: undefined, signal: undefined };
+
+/** Calls about consumer groups. */
+export abstract class GroupCalls extends LockCalls {
+  readonly #consumers = new Set<Consumer>();
+  #isClosing = false;
+
+  /**
+   * Runs `handler` for records of a stream, as one of the consumers of a group. The group is created
+   * if it does not exist. Each record is delivered at least once, to one consumer at a time. The call
+   * continues through outages, and resolves when `signal` is aborted or the client is closed. Rejects
+   * with NOT_FOUND if the group is deleted.
+   */
+  async consume(options: ConsumeOptions, handler: JobHandler): Promise<void> {
+    const read = takes.consume.options(options);
+    const settings = settingsOf(read);
+    const run = takes.consume.handler(handler);
+    const { signal, ttlMillis = Math.ceil(Math.min(read.ackTimeoutMillis, 10_000)) } = read;
+    this.begin();
+    const handlers: RunningHandlers = { count: 0, onFree: () => {}, thrown: [] };
+    const isStopped = () => signal?.aborted || this.#isClosing || handlers.thrown.length > 0;
+    let createAt: number | null = read.from === 'end' ? counterMax : read.from;
+    this.core.holdProcess(true);
+    try {
+      while (!isStopped()) {
+        await this.#withLease({ ttlMillis, signal }, async (lease) => {
+          const deps = this.#depsOf(settings, lease);
+          const create = { ...settings, ...nothing, lease: lease.id, createAt };
+          if (createAt !== null) await deps.consume(create);
+          createAt = null;
+          if (!isStopped()) await this.#keep(new Consumer(settings, run, handlers, deps), signal);
+        }).catch((error: unknown) => {
+          if (isStopped()) return null;
+          if (!isTemporary(error)) throw error;
+          return new Promise<void>((resolve) => this.core.clock.after(restartMillis, resolve));
+        });
+      }
+    } finally {
+      this.core.holdProcess(false);
+    }
+    if (handlers.thrown.length > 0) throw handlers.thrown[0];
+  }
+
+  /** The consumer groups of a stream, by name. */
+  async groups(options?: StreamReadOptions): Promise<readonly GroupState[]> {
+    const read = takes.groups.options(options);
+    const { stream, consistency } = read;
+    return (await this.ask({ type: 'groups', stream, consistency }, 'groups', read)).groups;
+  }
+
+  /** Deletes a consumer group, but no record. Rejects with NOT_FOUND. */
+  deleteGroup(group: string, options?: StreamOptions): Promise<void> {
+    return this.write(() => {
+      const read = takes.deleteGroup.options(options);
+      const name = { stream: read.stream, group: takes.deleteGroup.group(group) };
+      const result = ({ kind }: DoneReply) => (kind === 'groupDeleted' ? undefined : null);
+      return { order: { op: 'deleteGroup', ...name }, options: read, result };
+    });
+  }
+
+  /** Ends all consumers, and sends their last acknowledgements. Null: there are none. @internal */
+  protected closeConsumers(): Promise<unknown> | null {
+    this.#isClosing = true;
+    if (this.#consumers.size === 0) return null;
+    const consumers = [...this.#consumers];
+    for (const consumer of consumers) {
+      consumer.close(new QuorateError('FENCED', 'the client of this consumer was closed'));
+    }
+    return new Promise((resolve) => {
+      const timer = this.core.clock.after(closeMillisMax, () => resolve(null));
+      const ended = Promise.allSettled(consumers.map((consumer) => consumer.ended));
+      void ended.then(() => resolve(timer.cancel()));
+    });
+  }
+
+  async #keep(consumer: Consumer, signal: AbortSignal | undefined): Promise<void> {
+    const watch = signal && new AbortWatch(signal, () => consumer.stop());
+    this.#consumers.add(consumer);
+    try {
+      await consumer.ended;
+    } finally {
+      this.#consumers.delete(consumer);
+      watch?.stop();
+    }
+  }
+
+  async #withLease(options: LeaseOptions, work: (lease: Lease) => Promise<void>): Promise<void> {
+    const lease = await this.lease(options);
+    try {
+      await work(lease);
+    } finally {
+      // If this fails, the lease expires.
+      await lease.revoke().catch(() => {});
+    }
+  }
+
+  #depsOf({ stream, group }: ConsumerSettings, lease: Lease): ConsumerDeps {
+    // A consumer can work for as long as its lease is valid.
+    const limits = { timeoutMillis: lease.ttlMillis, signal: undefined };
+    return {
+      clock: this.core.clock,
+      lease,
+      consume: (command) =>
+        this.write(() => ({ order: { ...command, op: 'consume' }, options: limits, result })),
+      write: (success) => {
+        const order = { op: 'txn', compares: [], success, failure: [] } as const;
+        return this.write(() => ({ order, options: defaultLimits, result: (reply) => reply }));
+      },
+      read: async (seq, limit) => {
+        // The server has applied the delivery, and so the records: the read needs no leader.
+        const range = { from: { seq }, backwards: false, limit, bytesMax: 0 };
+        const question = { type: 'read', stream, range, consistency: 'stale' } as const;
+        const { records } = await this.ask(question, 'records', limits);
+        lease.signal.throwIfAborted();
+        if (records[0]?.seq !== seq) throw strange(`no record ${seq}`);
+        return records;
+      },
+      wait: (then) => {
+        this.begin();
+        return this.core.follows.awaitGroup({ stream, group }, then);
+      },
+    };
+  }
+}
+
+const nothing = { acknowledged: [], returned: [], retries: [], trims: false, limit: 0 };
+
+function result(reply: DoneReply): Delivered | null {
+  return reply.kind === 'delivered' ? reply : null;
+}
+
+function settingsOf(read: ReturnType<typeof takes.consume.options>): ConsumerSettings {
+  const { stream, group, deadLetterStream = `dead/${stream}/${group}` } = read;
+  if (deadLetterStream === stream || utf8Length(deadLetterStream) > streamNameBytesMax) {
+    const message = `deadLetterStream must be another stream, with at most ${streamNameBytesMax} bytes`;
+    throw new QuorateError('BAD_REQUEST', message);
+  }
+  const print = (error: unknown, { seq, deliveries }: Job): void => {
+    // biome-ignore lint/suspicious/noConsole: an error of the program must not get lost
+    console.error(
+      `record ${seq} of the stream "${stream}" failed (delivery ${deliveries}):`,
+      error,
+    );
+  };
+  return { ...read, deadLetterStream, onError: read.onError ?? print };
+}

@@ -1,0 +1,69 @@
+/**
+ * Options and results of the calls about consumer groups: plain shapes, part of the public API.
+ */
+
+import type { StreamRecord } from '../../wire/client/client-messages.js';
+import type { KeyAction } from './key-shapes.js';
+
+/** Options of `consume`. The cluster stores none of them, so give all consumers of a group the same
+ * ones. */
+export interface ConsumeOptions {
+  /** Name of the stream. @default 'log' */
+  readonly stream?: string | undefined;
+  /** Name of the group. Each group gets every record; its consumers share them.
+   * @default 'workers' */
+  readonly group?: string | undefined;
+  /** Where a new group begins: a sequence, or 'end' for new records only. An existing group keeps
+   * its position. @default the first record that is kept */
+  readonly from?: number | 'end' | undefined;
+  /** How many handlers run at the same time, at most 1000. @default 1 */
+  readonly concurrency?: number | undefined;
+  /** If this process dies or is cut off, others get its records after this time, milliseconds. At
+   * least 1000. @default 10000, or `ackTimeoutMillis` if that is shorter */
+  readonly ttlMillis?: number | undefined;
+  /** If a handler takes longer than this, its record is delivered again, milliseconds.
+   * @default 30 minutes */
+  readonly ackTimeoutMillis?: number | undefined;
+  /** The delay after a handler has thrown, milliseconds. It doubles with each delivery, up to an
+   * hour. @default 1000 */
+  readonly retryMillis?: number | undefined;
+  /** After this many deliveries, a record is copied to `deadLetterStream` and acknowledged.
+   * @default 5 */
+  readonly deliveriesMax?: number | undefined;
+  /** @default `dead/STREAM/GROUP` */
+  readonly deadLetterStream?: string | undefined;
+  /** Trim the records that all groups of the stream have acknowledged. @default false */
+  readonly deleteAcknowledged?: boolean | undefined;
+  /** Gets what a handler has thrown. If it throws itself, `consume` rejects with that.
+   * @default prints it with `console.error` */
+  readonly onError?: ((error: unknown, job: Job) => void) | undefined;
+  /** Stops the consumer. `consume` resolves when the running handlers have returned. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A record that was delivered to a consumer. */
+export interface Job extends StreamRecord {
+  /** How often the record was delivered, including this time. */
+  readonly deliveries: number;
+  /** Aborted when the consumer does not hold the record any more, so that another one may get it.
+   * The reason is a `QuorateError` with FENCED. */
+  readonly signal: AbortSignal;
+  /**
+   * Acknowledges the record now, and resolves when that is committed. The `actions` are done in the
+   * same transaction, so they take effect exactly once. Rejects with FENCED if the consumer does not
+   * hold the record any more, or with the error of an action; then nothing was done.
+   */
+  ack(actions?: readonly KeyAction[]): Promise<void>;
+  /** Gives the record back, for another delivery. Rejects with FENCED as `ack` does. */
+  retry(options?: RetryOptions): Promise<void>;
+}
+
+/** Options of `Job.retry`. */
+export interface RetryOptions {
+  /** When to deliver the record again, milliseconds. @default as after a handler has thrown */
+  readonly delayMillis?: number | undefined;
+}
+
+/** Processes a record. If it returns or resolves, the record is acknowledged. If it throws or
+ * rejects, the record is delivered again later. */
+export type JobHandler = (job: Job) => unknown;

@@ -1,0 +1,117 @@
+/**
+ * A table of things that end after a time: leases, delays of records, idempotency keys. It counts
+ * in lease time, which leaders write into the log as time checkpoints (docs/adr/0025).
+ *
+ * Invariants: a duration begins with the next time checkpoint, so nothing ends early. Rows end in
+ * the order of their end and id, which is the same on every replica.
+ */
+
+import sortedBTree from 'sorted-btree';
+
+/** A row of the table. It is never changed, only replaced. */
+export interface Deadline<Id> {
+  readonly id: Id;
+  readonly ttlMillis: number;
+  /** The last valid moment, in lease time; null: counted from the next time checkpoint. */
+  readonly endMillis: number | null;
+}
+
+/** A part of the machine that needs time checkpoints. */
+export interface Timed {
+  readonly deadlines: Pick<Deadlines<Deadline<string>>, 'hasFresh' | 'nextEndMillis'>;
+  /** Applies a time checkpoint. */
+  expire(leaseMillis: number): void;
+}
+
+/** One time checkpoint ends at most this many rows of a table. The next one ends the rest, so that
+ * the event loop can run in between. */
+const endedAtOnceMax = 1000;
+
+/** See the head of the file. */
+export class Deadlines<Row extends Deadline<number | string>> {
+  readonly #rows = new sortedBTree.default<Row['id'], Row>(undefined, compareIds);
+  /** Rows with a known end, the earliest first. */
+  readonly #ends = new sortedBTree.default<Row, undefined>(undefined, compareEnds);
+  /** Rows without one. */
+  readonly #fresh = new Set<Row['id']>();
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  /** Whether any duration begins with the next time checkpoint. */
+  get hasFresh(): boolean {
+    return this.#fresh.size > 0;
+  }
+
+  /** Lease time at which the next row ends; null: no row has an end yet. */
+  get nextEndMillis(): number | null {
+    return this.#ends.minKey()?.endMillis ?? null;
+  }
+
+  get(id: Row['id']): Row | undefined {
+    return this.#rows.get(id);
+  }
+
+  /** Ids in ascending order. */
+  idsFrom(first: Row['id']): Iterable<Row['id']> {
+    return this.#rows.keys(first);
+  }
+
+  /** Adds a row, or replaces the one with its id. */
+  set(row: Row): void {
+    this.#forgetEnd(row.id);
+    this.#rows.set(row.id, row);
+    if (row.endMillis === null) this.#fresh.add(row.id);
+    else this.#ends.set(row, undefined);
+  }
+
+  delete(id: Row['id']): void {
+    this.#forgetEnd(id);
+    this.#rows.delete(id);
+  }
+
+  /** Applies a time checkpoint: fresh durations begin. Then it yields the rows that have ended; the
+   * caller must delete each of them. */
+  *expire(leaseMillis: number): Generator<Row> {
+    for (const id of [...this.#fresh]) {
+      const row = this.#rows.get(id) as Row;
+      this.set({ ...row, endMillis: leaseMillis + row.ttlMillis });
+    }
+    for (let ended = 0; ended < endedAtOnceMax; ended++) {
+      const first = this.#ends.minKey();
+      // Time checkpoints are whole milliseconds, so a row is still valid at the last one of its
+      // duration.
+      if (first === undefined || (first.endMillis as number) >= leaseMillis) return;
+      yield first;
+    }
+  }
+
+  /** The rows by ascending id. Later changes do not affect them. */
+  freeze(): Iterable<Row> {
+    return this.#rows.clone().values();
+  }
+
+  /** Restores the next row. @returns false if it is out of order. */
+  restore(row: Row): boolean {
+    const last = this.#rows.maxKey();
+    if (last !== undefined && last >= row.id) return false;
+    this.set(row);
+    return true;
+  }
+
+  #forgetEnd(id: Row['id']): void {
+    if (this.#fresh.delete(id)) return;
+    const old = this.#rows.get(id);
+    if (old !== undefined) this.#ends.delete(old);
+  }
+}
+
+function compareIds(a: number | string, b: number | string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}
+
+function compareEnds(a: Deadline<number | string>, b: Deadline<number | string>): number {
+  return (a.endMillis as number) - (b.endMillis as number) || compareIds(a.id, b.id);
+}

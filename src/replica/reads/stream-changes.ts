@@ -1,0 +1,127 @@
+/**
+ * Notifies the readers of streams after each slice of applied entries: follows of one stream,
+ * follows of a prefix, and consumers that wait for a record. Only streams that have grown cost
+ * time.
+ *
+ * Invariant: while a group has records for its consumers, some waiting consumer is woken.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import type { GroupName } from '../../machine/commands/group-commands.js';
+import type { Machine } from '../../machine/machine.js';
+import type { PrefixPosition } from '../../wire/client/client-messages.js';
+import type { Outcome, PrefixCursor, ReplicaApi } from '../api.js';
+import { PrefixReader, type PrefixSource } from './prefix-reader.js';
+
+/** If woken consumers have not taken their records after this time, others are woken too. */
+const wakeAgainMillis = 50;
+
+export interface StreamChangesDeps {
+  readonly clock: Clock;
+  /** What to read from, or why this server cannot answer now. */
+  readonly serving: () => Outcome<PrefixSource>;
+}
+
+/** The consumers of one group that wait at this server, the longest wait first. */
+interface Waiters {
+  readonly name: GroupName;
+  readonly wakes: Set<() => void>;
+  /** How many were woken since the number of waiting records last fell, and that number. */
+  woken: number;
+  waiting: number;
+}
+
+/** See the head of the file. */
+export class StreamChanges
+  implements Pick<ReplicaApi, 'onAppended' | 'readPrefix' | 'onDeliverable'>
+{
+  readonly #deps: StreamChangesDeps;
+  readonly #listeners = new Map<string, Set<() => void>>();
+  readonly #prefixes = new Set<PrefixReader>();
+  readonly #groups = new Map<string, Waiters>();
+  #wakeAgain: Timer | null = null;
+  /** Null: this server is in no cluster yet. */
+  #machine: Machine | null = null;
+
+  constructor(deps: StreamChangesDeps) {
+    this.#deps = deps;
+  }
+
+  onAppended(stream: string, changed: () => void): () => void {
+    const listeners = this.#listeners.get(stream) ?? new Set();
+    this.#listeners.set(stream, listeners.add(changed));
+    return () => {
+      if (listeners.delete(changed) && listeners.size === 0) this.#listeners.delete(stream);
+    };
+  }
+
+  readPrefix(prefix: string, position: PrefixPosition, changed: () => void): PrefixCursor {
+    const reader = new PrefixReader(prefix, position, { ...this.#deps, changed });
+    this.#prefixes.add(reader);
+    return {
+      read: (limit, answer) => reader.read(limit, answer),
+      stop: () => void this.#prefixes.delete(reader),
+    };
+  }
+
+  onDeliverable({ stream, group }: GroupName, wake: () => void): () => void {
+    const id = `${stream}\n${group}`;
+    const empty = { name: { stream, group }, wakes: new Set<() => void>(), woken: 0, waiting: 0 };
+    const waiters = this.#groups.get(id) ?? empty;
+    this.#groups.set(id, waiters);
+    waiters.wakes.add(wake);
+    this.#wake(id, waiters);
+    return () => {
+      if (waiters.wakes.delete(wake) && waiters.wakes.size === 0) this.#groups.delete(id);
+    };
+  }
+
+  /** A slice of entries was applied. */
+  applied(): void {
+    this.#grown(this.#machine?.takeGrown() ?? []);
+    for (const [id, waiters] of this.#groups) this.#wake(id, waiters);
+  }
+
+  /** Replaces the machine, after a snapshot was installed: any stream may have grown. */
+  renewed(machine: Machine): void {
+    this.#machine = machine;
+    if (this.#listeners.size + this.#prefixes.size + this.#groups.size === 0) return;
+    for (const reader of this.#prefixes) reader.renewed();
+    this.#deps.clock.afterTurn(() => {
+      this.#grown([...this.#listeners.keys()]);
+      this.applied();
+    });
+  }
+
+  #grown(streams: readonly string[]): void {
+    for (const reader of this.#prefixes) reader.grown(streams);
+    if (this.#listeners.size === 0) return;
+    for (const stream of streams) {
+      for (const changed of [...(this.#listeners.get(stream) ?? [])]) changed();
+    }
+  }
+
+  /** Wakes one consumer for each waiting record. Each further one would write a log entry in vain.
+   * If the group does not exist, all are woken, and learn that from their next command. */
+  #wake(id: string, waiters: Waiters): void {
+    const waiting = this.#machine?.groups.state(waiters.name)?.waiting ?? Number.POSITIVE_INFINITY;
+    if (waiting < waiters.waiting) waiters.woken = 0;
+    waiters.waiting = waiting;
+    for (const wake of waiters.wakes) {
+      if (waiters.woken >= waiting) break;
+      waiters.woken += 1;
+      waiters.wakes.delete(wake);
+      wake();
+    }
+    if (waiters.wakes.size === 0) this.#groups.delete(id);
+    else if (waiting > 0) this.#wakeAgain ??= this.#deps.clock.after(wakeAgainMillis, this.#again);
+  }
+
+  readonly #again = (): void => {
+    this.#wakeAgain = null;
+    for (const [id, waiters] of this.#groups) {
+      waiters.woken = 0;
+      this.#wake(id, waiters);
+    }
+  };
+}

@@ -1,0 +1,245 @@
+/**
+ * Consumer groups through the client: who gets a record, and when it is delivered again.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { ConsumeOptions, Job } from '../../src/client/types/group-shapes.js';
+import { errorOf, world } from './world.js';
+
+const stream = 'jobs';
+const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
+
+/** A cluster with `count` jobs, and a way to start workers that each have their own client. */
+async function queue(count: number) {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  if (count > 0) await clock.until(client.appendBatch(numbers(count).map(String), { stream }));
+  const errors: unknown[] = [];
+  const worker = (handler: (job: Job) => unknown, options: ConsumeOptions = {}, at = 'a:1') => {
+    const own = cluster.client({ targets: [at], clusterId: cluster.clusterId as string });
+    const stop = new AbortController();
+    const all = { stream, signal: stop.signal, onError: (error: unknown) => errors.push(error) };
+    return { client: own, stop, ended: own.consume({ ...all, ...options }, handler) };
+  };
+  const sleep = (millis: number) => new Promise<void>((done) => clock.after(millis, done));
+  const state = async () => (await clock.until(client.groups({ stream })))[0];
+  const commands = () => cluster.applied.filter(({ op }) => op === 'consume').length;
+  return { clock, cluster, client, worker, sleep, state, commands, errors };
+}
+
+test('the consumers of a group share the records, and each group gets all of them', async () => {
+  const { clock, worker, sleep, state } = await queue(60);
+  const got: number[][] = [[], [], []];
+  for (const [at, group] of ['a', 'a', 'b'].entries()) {
+    worker((job) => got[at]?.push(Number(text(job.data))) && sleep(100), { group });
+  }
+  await clock.pass(7000);
+  assert.equal([got[0]?.length, got[1]?.length], [30, 30]);
+  assert.equal(
+    got
+      .slice(0, 2)
+      .flat()
+      .sort((a, b) => a - b),
+    numbers(60),
+  );
+  assert.equal(got[2], numbers(60));
+  const idle = { waiting: 0, held: 0, delayed: 0, trimmed: 0 };
+  assert.equal(await state(), { name: 'a', firstOpenSeq: 61, ...idle });
+});
+
+test('fast jobs share their commands', async () => {
+  const { clock, worker, commands, state } = await queue(10_000);
+  worker(() => {});
+  await clock.pass(1000);
+  assert.is((await state())?.firstOpenSeq, 10_001);
+  assert.ok(commands() < 50, `${commands()} commands`);
+});
+
+test('idle consumers write no command, and one record wakes one of them', async () => {
+  const { clock, client, worker, commands } = await queue(0);
+  const got: number[] = [];
+  for (const _ of numbers(20)) worker((job) => got.push(job.seq));
+  await clock.pass(1000);
+  const before = commands();
+  await clock.pass(30_000);
+  assert.is(commands(), before);
+  await clock.until(client.append('one', { stream }));
+  await clock.pass(10);
+  assert.equal(got, [1]);
+  await clock.pass(1000);
+  assert.is(commands(), before + 2);
+});
+
+test('a record of a consumer that is cut off goes to another one after its signal', async () => {
+  const { clock, cluster, worker, sleep } = await queue(1);
+  const events: string[] = [];
+  let late: Promise<unknown> | undefined;
+  const slow = async (job: Job) => {
+    job.signal.addEventListener('abort', () => events.push('aborted'));
+    await sleep(5000);
+    late = errorOf(job.ack([{ put: 'result', value: 'first' }])).then(({ code }) => code);
+  };
+  worker(slow, { ttlMillis: 2000 }, 'b:1');
+  await clock.pass(100);
+  cluster.fate = (_, address) => (address === 'b:1' ? 'lost' : 'done');
+  worker((job) => events.push(`delivery ${job.deliveries}`));
+  await clock.pass(1800);
+  assert.equal(events, []);
+  await clock.pass(4000);
+  assert.equal([...events, await late], ['aborted', 'delivery 2', 'FENCED']);
+});
+
+test('a consumer continues after an outage that is longer than its lease', async () => {
+  const { clock, cluster, client, worker } = await queue(0);
+  const got: string[] = [];
+  worker((job) => got.push(text(job.data)), { ttlMillis: 1000 });
+  await clock.pass(100);
+  cluster.fate = () => 'lost';
+  await clock.pass(20_000);
+  cluster.fate = () => 'done';
+  await clock.until(client.append('after', { stream }));
+  await clock.pass(30_000);
+  assert.equal(got, ['after']);
+});
+
+test('a long job keeps its record, but only until ackTimeoutMillis', async () => {
+  const { clock, worker, sleep } = await queue(1);
+  const begun: number[] = [];
+  const start = clock.monotonicMillis();
+  const handler = (job: Job) => {
+    begun.push(Math.round((clock.monotonicMillis() - start) / 1000));
+    return job.deliveries === 1 && sleep(100_000);
+  };
+  for (const _ of [1, 2]) worker(handler, { ackTimeoutMillis: 60_000 });
+  await clock.pass(120_000);
+  assert.equal(begun, [0, 60]);
+});
+
+test('a failing record is retried ever later, and then becomes a dead letter', async () => {
+  const { clock, client, worker, state, errors } = await queue(0);
+  await clock.until(client.append('poison', { stream, key: 'k' }));
+  const times: number[] = [];
+  const failing = () => {
+    times.push(clock.monotonicMillis());
+    throw new Error('no');
+  };
+  worker(failing, { deliveriesMax: 3 });
+  await clock.pass(10_000);
+  const pauses = times.slice(1).map((time, at) => Math.floor((time - (times[at] ?? 0)) / 1000));
+  assert.equal([pauses, errors.length], [[1, 2], 3]);
+  const { records } = await clock.until(client.read({ stream: 'dead/jobs/workers' }));
+  assert.equal(
+    records.map(({ data, key }) => [text(data), key]),
+    [['poison', 'k']],
+  );
+  assert.is((await state())?.firstOpenSeq, 2);
+});
+
+test('a record that crashes its consumers takes no other one to the dead letters', async () => {
+  const { clock, cluster, client, worker, sleep } = await queue(200);
+  const done = new Set<number>();
+  for (let life = 0; life < 5; life++) {
+    const { client: own } = worker(
+      async ({ seq }) => {
+        if (seq !== 100) return done.add(seq);
+        // Like a crash: it reports nothing more, and its lease ends.
+        const [lease] = (await client.leases()).leases;
+        await client.revokeLease(lease as number);
+        await own.close();
+        return sleep(1e9);
+      },
+      { deliveriesMax: 3 },
+    );
+    await clock.pass(2000);
+    await clock.until(own.close());
+  }
+  const { records } = await clock.until(client.read({ stream: 'dead/jobs/workers' }));
+  assert.equal([records.map(({ data }) => text(data)), done.size], [['100'], 199]);
+  assert.is(cluster.machine.leases.size, 0);
+});
+
+test('a delayed record waits for its time, also in a later group, and blocks no other', async () => {
+  const { clock, client, worker } = await queue(0);
+  await clock.until(client.append('later', { stream, delayMillis: 5000 }));
+  await clock.until(client.append('now', { stream }));
+  const got: string[] = [];
+  worker((job) => got.push(text(job.data)));
+  await clock.pass(4900);
+  assert.equal(got, ['now']);
+  await clock.pass(600);
+  assert.equal(got, ['now', 'later']);
+});
+
+test('an acknowledgement and its actions are done together or not at all', async () => {
+  const { clock, client, worker, state } = await queue(1);
+  await clock.until(client.put('sum', 'no number'));
+  // The handler ignores the error: the record must not count as done.
+  worker((job) => job.ack([{ add: 'sum', amount: 7 }]).catch(() => client.delete('sum')));
+  await clock.pass(500);
+  assert.is((await state())?.delayed, 1);
+  await clock.pass(3000);
+  assert.is(text((await clock.until(client.get('sum')))?.value), '7');
+  assert.is((await state())?.firstOpenSeq, 2);
+});
+
+test('records behind a slow job go to another consumer, and that is no second delivery', async () => {
+  const { clock, worker, sleep } = await queue(500);
+  const deliveries: number[] = [];
+  worker((job) => deliveries.push(job.deliveries) && job.seq === 300 && sleep(60_000));
+  await clock.pass(10);
+  worker((job) => deliveries.push(job.deliveries));
+  await clock.pass(1000);
+  assert.equal(deliveries, new Array(500).fill(1));
+});
+
+test('a stop waits for running handlers; a close does not, but keeps finished work', async () => {
+  const { clock, cluster, worker, sleep, state } = await queue(100);
+  const first = worker(() => sleep(1000), { concurrency: 3 });
+  await clock.pass(500);
+  first.stop.abort();
+  await clock.until(first.ended);
+  assert.equal([(await state())?.firstOpenSeq, cluster.machine.leases.size], [4, 0]);
+  const second = worker((job) => job.seq === 50 && second.client.close());
+  await clock.until(second.ended);
+  assert.equal([(await state())?.firstOpenSeq, (await state())?.held], [50, 0]);
+});
+
+test('deleteAcknowledged keeps what another group needs; a trim by hand is counted', async () => {
+  const { clock, client, worker, sleep, state } = await queue(10);
+  const slow = worker((job) => job.seq > 4 && sleep(1e6), { group: 'a' });
+  await clock.pass(1000);
+  await clock.until(slow.client.close());
+  worker(() => {}, { group: 'b', deleteAcknowledged: true });
+  await clock.pass(1000);
+  assert.is((await clock.until(client.tail({ stream }))).firstSeq, 5);
+  await clock.until(client.trim(9, { stream }));
+  const got: number[] = [];
+  worker((job) => got.push(job.seq), { group: 'a' });
+  await clock.pass(1000);
+  assert.equal([got, (await state())?.trimmed], [[9, 10], 4]);
+});
+
+test('a new group begins where it is told; a deleted one ends its consumers', async () => {
+  const { clock, client, worker } = await queue(5);
+  const got: number[] = [];
+  const { ended } = worker((job) => got.push(job.seq), { from: 'end' });
+  await clock.pass(100);
+  await clock.until(client.append('new', { stream }));
+  await clock.pass(1000);
+  const [error] = await clock.until(
+    Promise.all([errorOf(ended), client.deleteGroup('workers', { stream })]),
+  );
+  assert.equal([got, error.code], [[6], 'NOT_FOUND']);
+});
+
+test('consume rejects with what onError throws', async () => {
+  const { clock, worker } = await queue(1);
+  const thrown = new Error('fatal');
+  const onError = (error: unknown) => assert.unreachable(String(error));
+  const { ended } = worker(() => Promise.reject(thrown), { onError });
+  assert.match(String(await clock.until(ended.catch((error) => error))), 'fatal');
+});
+
+test.run();
