@@ -257,7 +257,7 @@ function play(seed: number): number {
   stage.clock.stepMillis = rng.below(2) * 5;
   for (let i = 0; i < 150; i++) {
     const op = world.op(2);
-    if (rng.below(2) === 0 && op.op !== 'range') stage.apply(op);
+    if (rng.below(2) === 0 && op.op !== 'range' && op.op !== 'acknowledge') stage.apply(op);
     else steps[rng.below(steps.length)]?.(clients[rng.below(3)] as WatchingClient);
   }
   for (const client of clients) {
