@@ -99,7 +99,7 @@ node_modules/.package-lock.json: package-lock.json
 	@touch $@
 
 # Folders are prerequisites too: their time changes when a file is removed.
-dist/.built: node_modules/.package-lock.json tsconfig.json bin/build.js $(shell find src)
+dist/.built: node_modules/.package-lock.json tsconfig.json bin/build.js bin/real-timers.js $(shell find src)
 	@echo "building"
 	@node bin/build.js
 

@@ -21,10 +21,11 @@ const { version } = JSON.parse(fs.readFileSync('package.json', 'utf8'));
 const begun = new Date();
 const compiler = 'node_modules/typescript-native/bin/tsc';
 execFileSync(process.execPath, [compiler, '-p', 'src/tsconfig.build.json'], { stdio: 'inherit' });
-const { metafile } = await bundle();
-const outputs = metafile.outputs;
+const bundles = await Promise.all([bundleModules(), bundleCommonJs()]);
+const outputs = Object.assign({}, ...bundles.map(({ metafile }) => metafile.outputs));
 fs.rmSync(`${program}/types`, { recursive: true, force: true });
 copyTypes('index.d.ts');
+copyTypesForRequire();
 const lists = listPackages(outputs);
 leaveOutOldFiles([...Object.keys(outputs), ...lists]);
 // An edit made during the build is newer than this.
@@ -32,16 +33,30 @@ fs.writeFileSync('dist/.built', '');
 fs.utimesSync('dist/.built', begun, begun);
 
 /** Few files: a server had to read 800 at each start, which took two thirds of the time. */
-function bundle() {
+function bundleModules() {
+  const entryPoints = { main: 'dist/cli/main.js', index: 'dist/index.js' };
+  return bundle({ entryPoints, outdir: program, format: 'esm', splitting: true, sourcemap: true });
+}
+
+/** The library for a `require` that cannot load modules, such as that of Jest. */
+function bundleCommonJs() {
+  return bundle({
+    entryPoints: ['dist/index.js'],
+    outfile: `${program}/index.cjs`,
+    format: 'cjs',
+    supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': 'ownUrl' },
+    banner: { js: `'use strict';\nconst ownUrl = require('node:url').pathToFileURL(__filename);` },
+  });
+}
+
+function bundle(options) {
   return build({
-    entryPoints: { main: 'dist/cli/main.js', index: 'dist/index.js' },
-    outdir: program,
+    ...options,
     bundle: true,
-    splitting: true,
     platform: 'node',
-    format: 'esm',
     target: 'node20.17',
-    sourcemap: true,
+    inject: ['bin/real-timers.js'],
     sourcesContent: false,
     metafile: true,
     logLevel: 'warning',
@@ -79,6 +94,14 @@ function copyTypes(path) {
   for (const [, imported] of text.matchAll(/(?:from |import\()'(\.[^']+)\.js'/g)) {
     copyTypes(join(dirname(path), `${imported}.d.ts`));
   }
+}
+
+/** With `"module": "node16"`, CommonJS files can only import declarations that are CommonJS too. */
+function copyTypesForRequire() {
+  const copy = `${program}/types-require`;
+  fs.rmSync(copy, { recursive: true, force: true });
+  fs.cpSync(`${program}/types`, copy, { recursive: true });
+  fs.writeFileSync(`${copy}/package.json`, '{ "type": "commonjs" }\n');
 }
 
 /** Writes which packages are inside: their licences for people, and a CycloneDX list for scanners

@@ -91,10 +91,14 @@ async function runsExample(file: string, text: string): Promise<void> {
   assert.equal([stdout, stderr], ['only this machine makes a backup now\n', '']);
 }
 
-async function typeChecks(files: readonly string[], types: readonly string[]): Promise<void> {
+async function typeChecks(
+  files: readonly string[],
+  types: readonly string[],
+  more: object = {},
+): Promise<void> {
   const typeRoots = [path.join(root, 'node_modules/@types')];
   const options = { module: 'nodenext', target: 'es2022', strict: true, noEmit: true };
-  const config = { compilerOptions: { ...options, typeRoots, types }, files };
+  const config = { compilerOptions: { ...options, ...more, typeRoots, types }, files };
   fs.writeFileSync(path.join(app, 'tsconfig.json'), JSON.stringify(config));
   const compiler = path.join(root, 'node_modules/typescript-native/bin/tsc');
   const reported = await run(process.execPath, [compiler], { cwd: app }).catch((error) => error);
@@ -121,8 +125,7 @@ test('the example runs by import', async () => {
   await runsExample('example.mjs', example());
 });
 
-test('the example runs by require, where Node can require modules', async () => {
-  if (!(process.features as { readonly require_module?: boolean }).require_module) return;
+test('the example runs by require', async () => {
   await runsExample('example.cjs', commonExample("const quorate = require('quorate');"));
 });
 
@@ -137,6 +140,54 @@ test('the types need no others', async () => {
   fs.writeFileSync(path.join(app, 'bare.mts'), "export { connect } from 'quorate';\n");
   await typeChecks(['bare.mts'], []);
 });
+
+for (const module of ['node16', 'preserve']) {
+  test(`the types resolve with "module": "${module}", and take an undefined signal`, async () => {
+    const text = `
+      import { connect } from 'quorate';
+      export async function use(signal: AbortSignal | undefined) {
+        const client = await connect({ signal });
+        await client.put('a', 'b', { signal, lease: await client.lease({ signal }) });
+        return [client.follow({ signal }), client.watch({ key: 'a', signal })];
+      }`;
+    const files = ['signal.mts', 'signal.cts'];
+    for (const file of files) fs.writeFileSync(path.join(app, file), text);
+    await typeChecks(files, [], { module, exactOptionalPropertyTypes: true });
+  });
+}
+
+const canRequireModules = (process.features as { readonly require_module?: boolean })
+  .require_module;
+
+/** The words for Node, and the line that loads the package. Jest cannot require modules. */
+const loadings: Readonly<Record<string, readonly [readonly string[], string]>> = {
+  import: [['--input-type=module'], "import { connect, createServer } from 'quorate';"],
+  'require as in Jest': [
+    canRequireModules ? ['--no-experimental-require-module'] : [],
+    "const { connect, createServer } = require('quorate');",
+  ],
+};
+
+for (const [how, [flags, loading]] of Object.entries(loadings)) {
+  test(`a client and a server work while timers are fake, by ${how}`, async () => {
+    const text = `
+    ${loading}
+    const names = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'];
+    for (const name of names) globalThis[name] = () => ({ ref() {}, unref() {} });
+    performance.now = () => 0;
+    const options = { id: 'a', listen: '127.0.0.1:0', mdns: false, data: '${how}' };
+    createServer(options).then(async (server) => {
+      const client = await connect({ targets: server.addresses });
+      const lease = await client.lease();
+      console.log(lease.remainingMillis < 9900);
+      await client.close();
+      await server.stop();
+    });`;
+    const words = [...flags, '--eval', text];
+    const { stdout } = await run(process.execPath, words, { cwd: app, timeout: 30_000 });
+    assert.is(stdout, 'true\n');
+  });
+}
 
 test('a program that only connects starts fast', async () => {
   const { address } = await servers.add('server1');
