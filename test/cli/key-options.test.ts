@@ -110,4 +110,12 @@ test('every read may say how old its answer may be', async () => {
   }
 });
 
+test('put --keep-lease keeps the lease of a key', async () => {
+  const stage = new ShellStage();
+  await stage.client.put('a', '1', { lease: await stage.client.grantLease({ id: 7 }) });
+  await stage.line('put a 2 --keep-lease');
+  const pair = await stage.client.get('a');
+  assert.equal([pair?.version, pair?.lease], [2, 7]);
+});
+
 test.run();

@@ -32,13 +32,12 @@ async function watched(
 
 test('a watch prints a line for each change, until it is ended', async () => {
   const lines = await watched({ prefix: Buffer.from('colour') }, { revision: 1, previous: true });
-  assert.equal(lines.slice(0, -1), [
+  assert.equal(lines, [
     '2  put  colour = red',
     '3  put  colour = blue  (before: red)',
     '3  put  colours = base64:/w==',
     '4  delete  colour  (before: blue)',
   ]);
-  assert.match(lines.at(-1) ?? '', /^error: .*closed/);
 });
 
 test('as JSON it is a line for each revision', async () => {

@@ -51,7 +51,7 @@ function actionOf(op: KeyOp): KeyAction {
   switch (op.op) {
     case 'put': {
       const { key, value, lease, prevKv, sequential = false } = op;
-      return { put: key, value, lease, prevKv, sequential };
+      return { put: key, value, lease: lease ?? 'keep', prevKv, sequential };
     }
     case 'deleteRange':
       return { delete: keysOf(op), prevKv: op.prevKv };
