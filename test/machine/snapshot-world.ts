@@ -5,7 +5,7 @@
 
 import type { Rng } from '../../src/base/rng.js';
 import type { Command, Reply, StreamChange } from '../../src/machine/commands/commands.js';
-import type { DeleteRangeOp } from '../../src/machine/commands/key-commands.js';
+import type { DeleteRangeOp, WriteOp } from '../../src/machine/commands/key-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import type { Machine } from '../../src/machine/machine.js';
 import type { Configuration } from '../../src/raft/types.js';
@@ -73,7 +73,7 @@ export class History {
 
   #command(): Command {
     const rng = this.#rng;
-    switch (rng.below(14)) {
+    switch (rng.below(19)) {
       case 0:
         this.#senders.push({ session: this.#index, next: 1 });
         return { op: 'registerSession' };
@@ -91,6 +91,16 @@ export class History {
           stream: this.#stream(),
           change: this.#change(),
         };
+      case 14:
+      case 15:
+        return this.#groupCommand();
+      case 16:
+      case 17:
+        return { ...this.#write(), tag: this.#tag() };
+      case 18: {
+        const once = { key: this.#key(), ttlMillis: 1 + rng.below(60_000), write: this.#write() };
+        return { op: 'writeOnce', tag: this.#tag(), ...once };
+      }
       case 12:
       case 13:
         return this.#leaseCommand();
@@ -116,6 +126,44 @@ export class History {
     const rng = this.#rng;
     const end = rng.below(4) === 0 ? this.#key() : null;
     return { op: 'deleteRange', key: this.#key(), end, prevKv: rng.below(2) === 0 };
+  }
+
+  /** A write with a time to live, a record key or a delay, or a transaction of such writes. */
+  #write(): WriteOp {
+    const rng = this.#rng;
+    const [key, ttlMillis] = [this.#key(), 1 + rng.below(60_000)];
+    const records = [text('r'), text('s')].slice(rng.below(2));
+    const append = { op: 'append', stream: this.#stream(), records } as const;
+    switch (rng.below(5)) {
+      case 0:
+        return { op: 'put', key, value: text('1'), lease: 0, ttlMillis, prevKv: true };
+      case 1:
+        return { op: 'add', key, amount: rng.below(9) - 4, ttlMillis };
+      case 2:
+        return { ...append, key: `e${rng.below(5)}` };
+      case 3:
+        return { ...append, delayMillis: ttlMillis };
+      default:
+        return { op: 'txn', compares: [], success: [this.#write(), this.#write()], failure: [] };
+    }
+  }
+
+  #groupCommand(): Command {
+    const rng = this.#rng;
+    const names = { tag: this.#tag(), stream: this.#stream(), group: `g${rng.below(2)}` };
+    if (rng.below(20) === 0) return { op: 'deleteGroup', ...names };
+    const some = () => Array.from({ length: rng.below(8) }, () => 1 + rng.below(20));
+    return {
+      op: 'consume',
+      ...names,
+      lease: 1 + rng.below(8),
+      createAt: rng.below(3),
+      acknowledged: some().slice(6),
+      returned: some(),
+      retries: some().map((seq) => ({ seq, delayMillis: rng.below(3) * 5000 })),
+      trims: rng.below(4) === 0,
+      limit: rng.below(10),
+    };
   }
 
   #leaseCommand(): Command {

@@ -6,13 +6,13 @@ import * as fc from 'fast-check';
 import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../src/base/errors.js';
 import type { Command, Reply, StreamChange } from '../../src/machine/commands/commands.js';
-import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import type { Message } from '../../src/raft/messages.js';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../src/raft/types.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 import type { ControlMessage, ForwardMessage } from '../../src/wire/peer/peer-messages.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
+import { groupCommand, groupReply } from './group-arbitraries.js';
 import { keyCommandOp, keyCommandResult } from './key-arbitraries.js';
 import { leaseCommand, leaseReply } from './lease-arbitraries.js';
 import { plan, why } from './report-arbitraries.js';
@@ -52,6 +52,7 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant('compacted' as const), revision: counter, ...place }),
   fc.record({ kind: fc.constant('streamChanged' as const), state: streamState, ...place }),
   leaseReply,
+  groupReply,
   fc.record({ kind: fc.constant('refused' as const), error, ...place }),
 );
 
@@ -59,24 +60,6 @@ const tag: fc.Arbitrary<SessionTag | null> = fc.option(
   fc.record({ session: counter, sequence: counter, acknowledgedBelow: counter }),
 );
 const condition = fc.option(counter);
-
-const records = fc.array(bytes, { maxLength: 8, size: 'max' });
-
-/** At least one of them: without any it is a plain append. */
-const conditions: fc.Arbitrary<AppendConditions> = fc
-  .record(
-    {
-      expectSeq: condition,
-      fence: condition,
-      view: condition,
-      claim: fc.record({ key: bytes, createRevision: counter }),
-    },
-    { requiredKeys: ['expectSeq', 'fence', 'view'] },
-  )
-  .filter(
-    ({ expectSeq, fence, view, claim }) =>
-      expectSeq !== null || fence !== null || view !== null || claim !== undefined,
-  );
 
 const change: fc.Arbitrary<StreamChange> = fc.oneof(
   fc.record({ kind: fc.constant('seal' as const), view: condition }),
@@ -94,13 +77,8 @@ const change: fc.Arbitrary<StreamChange> = fc.oneof(
 export const command: fc.Arbitrary<Command> = fc.oneof(
   fc.constant({ op: 'registerSession' } as const),
   fc.record({ op: fc.constant('closeSession' as const), session: counter }),
-  fc.record({
-    op: fc.constant('append' as const),
-    tag,
-    stream: line,
-    records,
-  }),
-  fc.record({ op: fc.constant('append' as const), tag, stream: line, records, conditions }),
+  groupCommand(tag),
+  fc.record({ op: fc.constant('writeOnce' as const), tag, key: bytes, ttlMillis: counter, write: keyCommandOp }),
   fc.record({ op: fc.constant('changeStream' as const), tag, stream: line, change }),
   fc.record({ op: keyCommandOp, tag }).map(({ op, tag: session }) => ({ ...op, tag: session })),
   fc.record({ op: fc.constant('compactKeys' as const), tag, revision: counter }),

@@ -12,10 +12,11 @@ import type {
 } from '../../src/wire/client/client-messages.js';
 import { error, reply } from './arbitraries.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
+import { groupAnswer, groupQuestion } from './group-arbitraries.js';
 import { keyAnswer, keyQuestion } from './key-arbitraries.js';
 import { leaseAnswer, leaseQuestion } from './lease-arbitraries.js';
 import { plan, policy, row, why } from './report-arbitraries.js';
-import { readRange, streamState } from './stream-arbitraries.js';
+import { readRange, streamRecord, streamState } from './stream-arbitraries.js';
 import { watchAnswer, watchQuestion } from './watch-arbitraries.js';
 
 const consistency = fc.oneof(
@@ -55,6 +56,7 @@ export const request: fc.Arbitrary<ClientRequest> = fc.oneof(
         term: counter,
         timeMillis: counter,
       }),
+      key: label,
       credit: counter,
     },
     { requiredKeys: ['type', 'id', 'stream', 'fromSeq', 'credit'] },
@@ -63,6 +65,7 @@ export const request: fc.Arbitrary<ClientRequest> = fc.oneof(
   fc.record({ type: fc.constant('cancel' as const), id }),
   fc.record({ type: fc.constant('readKeys' as const), id, op: keyQuestion, consistency }),
   leaseQuestion,
+  groupQuestion,
   fc.record({
     type: fc.constant('backup' as const),
     id,
@@ -167,7 +170,7 @@ export const clientReply: fc.Arbitrary<ClientReply> = fc.oneof(
     type: fc.constant('records' as const),
     id,
     records: fc.array(
-      fc.record({ seq: counter, index: counter, term: counter, timeMillis: counter, data: bytes }),
+      streamRecord,
       { maxLength: 5 },
     ),
     nextSeq: counter,
@@ -175,6 +178,7 @@ export const clientReply: fc.Arbitrary<ClientReply> = fc.oneof(
     complete: fc.boolean(),
   }),
   leaseAnswer,
+  groupAnswer,
   watchAnswer,
   fc.record({ type: fc.constant('tail' as const), id, state: streamState }),
   fc.record({

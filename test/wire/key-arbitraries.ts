@@ -4,6 +4,9 @@
 
 import * as fc from 'fast-check';
 import type {
+  AddOp,
+  AppendConditions,
+  AppendOp,
   Compare,
   DeleteRangeOp,
   KeyOp,
@@ -17,7 +20,7 @@ import type {
   TxnOp,
   TxnResult,
 } from '../../src/machine/commands/key-commands.js';
-import { bytes, counter } from './basic-arbitraries.js';
+import { bytes, counter, line, positive } from './basic-arbitraries.js';
 
 /** One key, or a range of them. */
 export const range: fc.Arbitrary<KeyRange> = fc.record({ key: bytes, end: fc.option(bytes) });
@@ -30,6 +33,7 @@ const put: fc.Arbitrary<PutOp> = fc.record(
     sequential: fc.constant(true as const),
     value: fc.option(bytes),
     lease: fc.option(bound),
+    ttlMillis: positive,
     prevKv: fc.boolean(),
   },
   { requiredKeys: ['op', 'key', 'value', 'lease', 'prevKv'] },
@@ -76,7 +80,39 @@ const compare: fc.Arbitrary<Compare> = fc
   })
   .map(({ keys, ...rest }) => ({ ...keys, ...rest }));
 
-const simple = fc.oneof(put, deleteRange, question);
+const signed = fc.maxSafeInteger().map((whole) => whole + 0);
+
+const add: fc.Arbitrary<AddOp> = fc.record(
+  { op: fc.constant('add' as const), key: bytes, amount: signed, ttlMillis: counter },
+  { requiredKeys: ['op', 'key', 'amount'] },
+);
+
+const condition = fc.option(counter);
+
+/** At least one of them: without any it is a plain append. */
+const conditions: fc.Arbitrary<AppendConditions> = fc
+  .record(
+    {
+      expectSeq: condition,
+      fence: condition,
+      view: condition,
+      claim: fc.record({ key: bytes, createRevision: counter }),
+      lastOfKey: counter,
+    },
+    { requiredKeys: ['expectSeq', 'fence', 'view'] },
+  )
+  .filter((all) => Object.values(all).some((one) => one !== null));
+
+const plain = { op: fc.constant('append' as const), stream: line, records: fc.array(bytes, { maxLength: 8, size: 'max' }) };
+
+const append: fc.Arbitrary<AppendOp> = fc.oneof(
+  fc.record(plain),
+  fc.record({ ...plain, key: line, delayMillis: counter, conditions }, { requiredKeys: ['op', 'stream', 'records'] }),
+);
+
+const acknowledge = fc.record({ op: fc.constant('acknowledge' as const), stream: line, group: line, lease: counter, seq: counter });
+
+const simple = fc.oneof(put, deleteRange, question, fc.oneof(add, append, acknowledge));
 
 function transactionOf(ops: fc.Arbitrary<KeyOp>): fc.Arbitrary<TxnOp> {
   return fc.record({
@@ -90,7 +126,7 @@ function transactionOf(ops: fc.Arbitrary<KeyOp>): fc.Arbitrary<TxnOp> {
 const txn = transactionOf(fc.oneof(simple, simple, transactionOf(simple)));
 
 /** Operations that are commands by themselves. */
-export const keyCommandOp = fc.oneof(put, deleteRange, txn);
+export const keyCommandOp = fc.oneof(put, add, append, deleteRange, txn);
 
 /** Operations that a client may ask for outside the log. */
 export const keyQuestion = fc.oneof(question, txn);
@@ -127,7 +163,16 @@ const found: fc.Arbitrary<RangeResult> = fc.record({
   count: counter,
 });
 
-const simpleResult = fc.oneof(putResult, deleted, found);
+const added = fc.record({ kind: fc.constant('added' as const), value: signed });
+
+const simpleResult = fc.oneof(
+  putResult,
+  deleted,
+  found,
+  added,
+  fc.record({ kind: fc.constant('appended' as const), firstSeq: counter, lastSeq: counter }),
+  fc.record({ kind: fc.constant('acknowledged' as const) }),
+);
 
 function resultOf(results: fc.Arbitrary<KeyResult>): fc.Arbitrary<TxnResult> {
   return fc.record({
@@ -140,7 +185,7 @@ function resultOf(results: fc.Arbitrary<KeyResult>): fc.Arbitrary<TxnResult> {
 const txnResult = resultOf(fc.oneof(simpleResult, resultOf(simpleResult)));
 
 /** Results of commands. */
-export const keyCommandResult = fc.oneof(putResult, deleted, txnResult);
+export const keyCommandResult = fc.oneof(putResult, added, deleted, txnResult);
 
 /** Results of questions. */
 export const keyAnswer = fc.oneof(found, txnResult);

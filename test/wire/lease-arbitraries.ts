@@ -109,7 +109,7 @@ export const leaseRow: fc.Arbitrary<StateRow> = fc.oneof(
     lastGiven: counter,
   }),
   fc.record({
-    kind: fc.constant('lease' as const),
+    kind: fc.constantFrom('lease' as const, 'keyLease' as const),
     id: counter,
     ttlMillis: counter,
     endMillis: fc.option(positive),

@@ -14,6 +14,7 @@ import { decodeRows, StateChunks } from '../../src/wire/log/state-codec.js';
 import { logBase, reply } from './arbitraries.js';
 import { bytes, counter, label, line, positive } from './basic-arbitraries.js';
 import { codecSuite } from './codec-suite.js';
+import { groupRow } from './group-arbitraries.js';
 import { leaseRow } from './lease-arbitraries.js';
 
 const ids = fc.array(counter, { maxLength: 4 });
@@ -47,6 +48,10 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     learnersNext: ids,
   }),
   leaseRow,
+  groupRow,
+  fc.record({ kind: fc.constant('trim' as const), recordIndex: counter, index: counter }),
+  fc.record({ kind: fc.constant('recordKey' as const), key: label, seqs: ids }),
+  fc.record({ kind: fc.constant('idempotencyKey' as const), key: bytes, ttlMillis: counter, endMillis: limit, reply }),
   fc.record({
     kind: fc.constant('keys' as const),
     revision: counter,

@@ -5,8 +5,8 @@
 import * as fc from 'fast-check';
 import { streamViewsReported } from '../../src/base/limits.js';
 import type { StreamState } from '../../src/machine/commands/commands.js';
-import type { ReadRange } from '../../src/wire/client/client-messages.js';
-import { counter, positive } from './basic-arbitraries.js';
+import type { ReadRange, StreamRecord } from '../../src/wire/client/client-messages.js';
+import { bytes, counter, label, positive } from './basic-arbitraries.js';
 
 const view = fc.record({ view: counter, firstSeq: counter, endSeq: fc.option(positive) });
 
@@ -33,4 +33,11 @@ export const readRange: fc.Arbitrary<ReadRange> = fc.record({
   backwards: fc.boolean(),
   limit: counter,
   bytesMax: fc.oneof(fc.constant(0), counter),
-});
+  key: label,
+}, { requiredKeys: ['from', 'backwards', 'limit', 'bytesMax'] });
+
+/** A record, with or without a key. */
+export const streamRecord: fc.Arbitrary<StreamRecord> = fc.record(
+  { seq: counter, index: counter, term: counter, timeMillis: counter, data: bytes, key: label },
+  { requiredKeys: ['seq', 'index', 'term', 'timeMillis', 'data'] },
+);
