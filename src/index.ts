@@ -60,6 +60,8 @@ export type {
   KeyCondition,
   KeyEvent,
   Keys,
+  LiveMap,
+  LiveMapOptions,
   PutOpOptions,
   PutOptions,
   PutResult,

@@ -59,6 +59,7 @@ import type {
 import type {
   DeleteOptions,
   GetOptions,
+  LiveMapOptions,
   PutOptions,
   RangeOptions,
   SequentialOptions,
@@ -69,6 +70,9 @@ import type {
 /** Longest name of a lock or an election, and longest text of a policy, bytes. */
 const lockNameBytesMax = 255;
 const policyBytesMax = 4096;
+
+/** Most holders of a lock. The keys of all of them must fit one answer. */
+const holdersMax = 1000;
 
 const whole = wholeFrom(0);
 const count = wholeFrom(1);
@@ -247,12 +251,14 @@ export const takes = {
       from: optional(prefix),
       to: stated(key),
       revision: optional(count, 0),
+      initial: optional(flag, false),
       only: optional(oneOf(['put', 'delete']), null),
       previous: optional(flag, false),
       progressMillis: optional(count, 0),
       signal: optional(signal),
     }),
   }),
+  liveMap: call({ options: objectOf<LiveMapOptions>()({ ...limits, prefix: required(prefix) }) }),
   compact: call({ revision: count, options: callOptions }),
   lease: call({ options: leaseOptions }),
   grantLease: call({ options: leaseOptions }),
@@ -271,7 +277,11 @@ export const takes = {
   }),
   lock: call({
     name: lockName,
-    options: optionsOf<LockOptions>()({ ...waiting, value: optional(ownBytes, new Uint8Array(0)) }),
+    options: optionsOf<LockOptions>()({
+      ...waiting,
+      value: optional(ownBytes, new Uint8Array(0)),
+      holders: optional(wholeFrom(1, holdersMax), 1),
+    }),
   }),
   elect: call({ name: lockName, value: ownBytes, options: optionsOf<ElectOptions>()(waiting) }),
   leader: call({ name: lockName, options: callOptions }),

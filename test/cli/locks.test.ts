@@ -179,4 +179,10 @@ test('a sequential key is told', async () => {
   assert.equal([key, revision], ['job/0000000000000003', 3]);
 });
 
+test('with --holders a command runs beside other holders', async () => {
+  const stage = new CommandStage();
+  await stage.client.lock('backup', { holders: 2 });
+  assert.equal(await underLock(stage, script(''), { holders: 2, wait: false }), [[], 0]);
+});
+
 test.run();

@@ -64,4 +64,9 @@ test('as JSON it is a line for each revision', async () => {
   });
 });
 
+test('with --initial it first prints the current values', async () => {
+  const lines = await watched({ prefix: Buffer.from('colour') }, { initial: true });
+  assert.equal(lines, ['4  put  colours = base64:/w==']);
+});
+
 test.run();

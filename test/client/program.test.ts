@@ -53,6 +53,7 @@ test('a lock that is lost does not keep the process alive', async () => {
 const loops: Readonly<Record<string, (client: Client) => AsyncIterable<unknown>>> = {
   follow: (client) => client.follow(),
   watch: (client) => client.watch({ key: 'a' }),
+  'a watch with initial values': (client) => client.watch({ key: 'a', initial: true }),
   observe: (client) => client.observe('a'),
 };
 

@@ -90,4 +90,22 @@ export const watchMutants: readonly Mutant[] = [
     killer: { file: serverTest, test: 'trap 54: a revision too large for a message' },
     why: 'a transaction is seen half done',
   },
+  {
+    name: 'difference-without-deletions',
+    traps: [],
+    file: 'src/client/calls/initial-watch.ts',
+    from: 'for (const old of gone.values()) {',
+    to: 'for (const old of [] as KeyValue[]) {',
+    killer: { file: 'client/initial-watch.test.ts', test: 'gives the difference, with deletions' },
+    why: 'a program keeps a key for ever that was deleted while its watch was behind',
+  },
+  {
+    name: 'map-keeps-deleted-keys',
+    traps: [],
+    file: 'src/client/calls/live-map.ts',
+    from: 'else super.delete(name);',
+    to: '',
+    killer: { file: 'client/initial-watch.test.ts', test: 'a map has the restored keys' },
+    why: 'a program sends requests to a service that has gone',
+  },
 ];

@@ -73,6 +73,7 @@ export interface DeleteFlags {
 
 /** Options of `watch`. */
 export interface WatchFlags {
+  readonly initial?: true;
   readonly revision?: number;
   readonly only?: 'put' | 'delete';
   readonly previous?: true;
@@ -202,7 +203,7 @@ export async function listKeys(
 export async function watchKeys(
   context: CommandContext,
   chosen: Choice,
-  { revision, only, previous, progress }: WatchFlags,
+  { initial, revision, only, previous, progress }: WatchFlags,
 ): Promise<void> {
   const { client, json, interrupt } = context;
   const options = {
@@ -210,6 +211,7 @@ export async function watchKeys(
     ...(revision === undefined ? {} : { revision }),
     ...(only === undefined ? {} : { only }),
     ...(progress === undefined ? {} : { progressMillis: progress }),
+    initial,
     previous: previous === true,
     ...interrupt,
   };

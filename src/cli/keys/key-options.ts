@@ -215,6 +215,9 @@ function addWatch(program: Command): void {
     .argument('[key]')
     .description('print changes of a key, a prefix or a range of keys until Ctrl-C');
   addChoice(made)
+    .addOption(
+      new Option('--initial', 'first print the current values').conflicts(['revision', 'only']),
+    )
     .option('--revision <n>', 'begin at this revision (default: new changes only)', readCount)
     .addOption(
       new Option('--only <change>', 'print only changes of this kind').choices(['put', 'delete']),
@@ -229,6 +232,7 @@ function addWatch(program: Command): void {
       'after',
       examples(
         'watch colour',
+        'watch config/ --prefix --initial',
         'watch config/ --prefix --revision 7 --json',
         'watch --from a --to c --only delete --previous',
       ),

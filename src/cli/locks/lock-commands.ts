@@ -20,6 +20,8 @@ export interface HoldFlags {
   readonly ttl: number;
   /** Maximum time to wait, milliseconds; false: do not wait. */
   readonly wait?: number | false;
+  /** How many may hold a lock at once. */
+  readonly holders?: number;
 }
 
 /** What to hold. */
@@ -34,7 +36,8 @@ export interface Held {
 /** Holds a lock. @returns the exit code. */
 export function holdLock(context: CommandContext, held: Held, flags: HoldFlags): Promise<number> {
   const { name, value } = held;
-  return hold(context, held, flags, (options) => context.client.lock(name, { ...options, value }));
+  const own = { value, holders: flags.holders };
+  return hold(context, held, flags, (options) => context.client.lock(name, { ...options, ...own }));
 }
 
 /** Campaigns, then holds the leadership. @returns the exit code. */

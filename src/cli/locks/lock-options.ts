@@ -29,11 +29,17 @@ export function addLock(program: Command, ending: Ending): void {
     .command('lock')
     .argument('<name>', 'name of the lock', readName)
     .argument('[command...]', 'command to run while the lock is held, after --')
-    .description('hold a lock while a command runs, or until Ctrl-C');
+    .description('hold a lock while a command runs, or until Ctrl-C')
+    .option('--holders <n>', 'how many may hold it at once (default: 1)', readCount);
   addHoldOptions(lock)
     .addHelpText(
       'after',
-      examples('lock backup -- ./backup.sh', 'lock backup --no-wait -- ./backup.sh', 'lock x'),
+      examples(
+        'lock backup -- ./backup.sh',
+        'lock backup --no-wait -- ./backup.sh',
+        'lock builds --holders 3 -- make',
+        'lock x',
+      ),
     )
     .action(async (name: string, words: readonly string[], _flags: unknown, command: Command) => {
       const flags = command.opts<HoldFlags>();

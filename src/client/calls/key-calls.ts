@@ -23,6 +23,7 @@ import {
 import type { Consistency } from '../../wire/client/client-messages.js';
 import { takes } from '../arguments.js';
 import type { DoneReply } from '../link/backlog.js';
+import type { WatchPlan } from '../readers/watch.js';
 import type { CallOptions, Data } from '../types/calls.js';
 import type {
   CompactResult,
@@ -30,6 +31,8 @@ import type {
   DeleteResult,
   GetOptions,
   Keys,
+  LiveMap,
+  LiveMapOptions,
   PutOptions,
   PutResult,
   RangeOptions,
@@ -43,7 +46,9 @@ import type {
   WatchOptions,
 } from '../types/key-shapes.js';
 import { type CallLimits, strange } from './caller.js';
+import { InitialWatch, type WatchedKeys } from './initial-watch.js';
 import { anyRange, putOp, rangeOp, restOf, watchRequest } from './key-ops.js';
+import { liveMapOf } from './live-map.js';
 import { StreamCalls } from './stream-calls.js';
 
 /** Limits and consistency of a read. */
@@ -152,8 +157,40 @@ export abstract class KeyCalls extends StreamCalls {
     const read = takes.watch.options(options);
     const { progressMillis, signal } = read;
     const request = watchRequest(read);
+    const plan = { request, progressMillis, signal };
+    if (read.initial) return this.#initialWatch(plan, null);
     this.begin();
-    return this.core.watches.start({ request, progressMillis, signal });
+    return this.core.watches.start(plan);
+  }
+
+  /** Returns a read-only Map of the keys with a prefix, which follows every change until it is
+   * closed. */
+  async liveMap(options: LiveMapOptions): Promise<LiveMap> {
+    const { prefix, timeoutMillis, signal } = takes.liveMap.options(options);
+    const request = watchRequest(takes.watch.options({ prefix }));
+    const plan = { request, progressMillis: 0, signal };
+    return await liveMapOf(this.#initialWatch(plan, { timeoutMillis }));
+  }
+
+  #initialWatch(plan: WatchPlan, first: WatchedKeys['first']): Watch {
+    const { request } = plan;
+    const { key, end, previous } = request;
+    this.begin();
+    return new InitialWatch({
+      client: this.core,
+      signal: plan.signal,
+      previous,
+      first,
+      read: async (limits) => {
+        const { revision } = await this.txn({}, limits);
+        const op = rangeOp({ key, end }, { ...anyRange, revision });
+        return { revision, pairs: this.#pages(op, takes.range.options(limits)) };
+      },
+      watch: (revision, signal) => {
+        this.begin();
+        return this.core.watches.start({ ...plan, request: { ...request, revision }, signal });
+      },
+    });
   }
 
   async *#pages(first: RangeOp, how: Asking): AsyncGenerator<KeyValue, void, undefined> {

@@ -171,6 +171,7 @@ interface WatchWords extends Pick<WatchRequest, 'revision' | 'only' | 'previous'
   readonly prefix: Uint8Array | undefined;
   readonly from: Uint8Array | undefined;
   readonly to: Uint8Array | undefined;
+  readonly initial: boolean;
 }
 
 /** The request of a watch; `revision` 0: from now on. */
@@ -178,6 +179,9 @@ export function watchRequest(words: WatchWords): Omit<WatchRequest, 'credit'> {
   const { key: one, prefix: begin, from, to, revision, only, previous } = words;
   const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
   if (ways.length !== 1) throw wrong('a watch is of a key, a prefix, or from a key on');
+  if (words.initial && (revision !== 0 || only !== null)) {
+    throw wrong('cannot be combined with revision or only', 'initial');
+  }
   const how = { revision, only, previous };
   if (one !== undefined) return { key: one, end: null, ...how };
   return { ...(begin ? keysWith(begin) : keysFrom(from ?? new Uint8Array(0), to)), ...how };

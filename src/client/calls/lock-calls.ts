@@ -23,10 +23,11 @@ import { LockQueue, type Standing } from './lock-queue.js';
 export abstract class LockCalls extends LeaseCalls {
   /** Waits for a lock and holds it until it is released or lost. If it is lost, its `signal` is
    * aborted. The first to ask gets it first. Rejects with LOCKED if it took longer than
-   * `waitMillis`. */
+   * `waitMillis`. With `holders`, it is a semaphore. */
   async lock(name: string, options?: LockOptions): Promise<Lock> {
-    const line = this.#line('lock', takes.lock.name(name));
+    const checked = takes.lock.name(name);
     const read = takes.lock.options(options);
+    const line = this.#line('lock', checked, read.holders);
     return new Lock(await line.stand(read.value, read));
   }
 
@@ -54,9 +55,9 @@ export abstract class LockCalls extends LeaseCalls {
     return untilClosed(this.core, line.firsts(signal));
   }
 
-  #line(kind: 'lock' | 'election', name: string): LockQueue {
+  #line(kind: 'lock' | 'election', name: string, holders = 1): LockQueue {
     const { core } = this;
-    return new LockQueue(`${kind}/${name}//`, { client: this, core });
+    return new LockQueue(`${kind}/${name}//`, holders, { client: this, core });
   }
 }
 

@@ -3,7 +3,12 @@
  * own. The client with the first key holds the name. Each other client watches only the key right
  * before its own, so one that leaves wakes one. The number of a key is its holder's fencing token.
  *
- * Invariant: a client that is reported as first was first in the log, and its key still existed.
+ * With n holders, the first n keys hold the name, and each other client watches the n keys before
+ * its own. These keys have `of-n/` before their number. A key is only created while the name has no
+ * keys for another n, so all clients in a queue agree on it.
+ *
+ * Invariant: a client that is reported as a holder had fewer than n keys before its own in the log,
+ * and its key still existed.
  * Source: the recipes of ZooKeeper; docs/adr/0032-who-holds-a-lock-stands-first-in-a-line.md.
  */
 
@@ -13,7 +18,7 @@ import { sequentialKey } from '../../machine/commands/key-commands.js';
 import type { ClientCore } from '../core.js';
 import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
 import type { Leader } from '../types/calls.js';
-import type { Keys, RangeOptions, RangeRead } from '../types/key-shapes.js';
+import type { KeyCondition, Keys, RangeOptions, RangeRead } from '../types/key-shapes.js';
 import type { CallLimits } from './caller.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
@@ -38,15 +43,17 @@ export interface LockQueueOptions extends CallLimits {
   readonly waitMillis: number | undefined;
 }
 
-/** A key that existed at `revision`. */
+/** The keys right before a place at `revision`, as many as there are holders. */
 interface Seen {
-  readonly key: Uint8Array;
+  readonly from: Uint8Array;
+  /** The key of the place itself. */
+  readonly to: Uint8Array;
   readonly revision: number;
 }
 
 /** A place in the queue when it was taken. */
 interface Place extends Standing {
-  /** The key right before it; null: it is the first. */
+  /** Null: it holds the name. */
   readonly before: Seen | null;
 }
 
@@ -55,17 +62,22 @@ const decoder = new TextDecoder();
 
 /** The queue of one name. */
 export class LockQueue {
+  readonly #name: string;
+  readonly #holders: number;
+  /** The beginning of the keys for this number of holders. */
   readonly #prefix: string;
   readonly #deps: LockQueueDeps;
 
-  /** @param prefix the beginning of the queue's keys, and of no others */
-  constructor(prefix: string, deps: LockQueueDeps) {
-    this.#prefix = prefix;
+  /** @param name the beginning of the keys of this name, and of no others */
+  constructor(name: string, holders: number, deps: LockQueueDeps) {
+    this.#name = name;
+    this.#holders = holders;
+    this.#prefix = holders === 1 ? name : `${name}of-${holders}/`;
     this.#deps = deps;
   }
 
   /**
-   * Takes a place at the end and waits until it is the first. If the place is lost meanwhile,
+   * Takes a place at the end and waits until it holds the name. If the place is lost meanwhile,
    * because no server answered for too long, it takes a new one.
    * @throws QuorateError LOCKED if this took too long. If aborted, the signal's reason. In both
    *   cases the place is given up.
@@ -155,14 +167,34 @@ export class LockQueue {
   async #put(value: Uint8Array, lease: number, limits: CallLimits): Promise<Omit<Place, 'lease'>> {
     const line = { prefix: this.#prefix };
     const own = { put: this.#prefix, value, lease, sequential: true };
-    const last = { range: line, descending: true, limit: 2, keysOnly: true };
-    const { results, revision } = await this.#deps.client.txn({ do: [own, last] }, limits);
+    const last = { range: line, descending: true, limit: this.#holders + 1, keysOnly: true };
+    const entering = { if: this.#agreement(), do: [own, last] };
+    const { succeeded, results, revision } = await this.#deps.client.txn(entering, limits);
+    if (!succeeded) {
+      const message = `others use this lock with a number of holders other than ${this.#holders}`;
+      throw new QuorateError('CONFLICT', `${message}: use the same number, or another name`);
+    }
     const found = results[1]?.kind === 'range' ? results[1].keys : [];
     const key = decoder.decode(sequentialKey(encoder.encode(this.#prefix), revision));
-    return { key, token: revision, before: seen(found[1], revision) };
+    return { key, token: revision, before: this.#seen(found, revision) };
   }
 
-  /** Waits until a place is the first. @returns false if it was lost before. */
+  /** The conditions that the name has no keys for another number of holders. */
+  #agreement(): readonly KeyCondition[] {
+    const [name, own] = [this.#name, this.#prefix];
+    const none = (from: string, to: string) => ({ keys: { from, to }, version: 0 });
+    // A colon comes after all digits, and a tilde after all letters.
+    const later = none(`${own}:`, `${name}~`);
+    return own === name ? [later] : [none(name, own), later];
+  }
+
+  /** @param keys a place and those before it, descending. @returns null if it holds the name. */
+  #seen(keys: RangeRead['keys'], revision: number): Seen | null {
+    const [own, farthest] = [keys[0], keys[this.#holders]];
+    return own && farthest ? { from: farthest.key, to: own.key, revision } : null;
+  }
+
+  /** Waits until a place holds the name. @returns false if it was lost before. */
   async #isFirst({ key, lease, before }: Place, patience: AbortSignal): Promise<boolean> {
     const either = new FirstAbort([patience, lease.signal]);
     const { signal } = either;
@@ -188,22 +220,24 @@ export class LockQueue {
     }
   }
 
-  /** The key right before `key` now. */
+  /** The keys right before `key` now. */
   async #before(key: string, signal: AbortSignal): Promise<Seen | null> {
     const upToOwn = { from: this.#prefix, to: `${key}\0` };
-    const last = { descending: true, limit: 2, keysOnly: true, signal };
+    const last = { descending: true, limit: this.#holders + 1, keysOnly: true, signal };
     const { keys, revision } = await this.#range(upToOwn, last);
-    const [own, before] = keys;
-    if (own !== undefined && decoder.decode(own.key) === key) return seen(before, revision);
+    const [own] = keys;
+    if (own !== undefined && decoder.decode(own.key) === key) return this.#seen(keys, revision);
     throw new QuorateError(
       'LEASE_NOT_FOUND',
       `"${key}" was deleted: the place in the queue is lost`,
     );
   }
 
-  /** Waits until a key is deleted, or may be. */
-  async #gone({ key, revision }: Seen, signal: AbortSignal): Promise<void> {
-    const deletion = { key, revision: revision + 1, only: 'delete', signal } as const;
+  /** Waits until one of the keys is deleted, or may be. */
+  async #gone({ from, to, revision }: Seen, signal: AbortSignal): Promise<void> {
+    // Servers find the watches of a single key faster than those of a range.
+    const keys = this.#holders === 1 ? { key: from } : { from, to };
+    const deletion = { ...keys, revision: revision + 1, only: 'delete', signal } as const;
     try {
       for await (const _ of this.#deps.client.watch(deletion)) return;
     } catch (error) {
@@ -274,10 +308,6 @@ class Patience {
 /** Gives up a place. No need to wait for the answer: the place ends with its lease anyway. */
 function leave(lease: Lease): void {
   lease.revoke().catch(() => {});
-}
-
-function seen(found: { readonly key: Uint8Array } | undefined, revision: number): Seen | null {
-  return found === undefined ? null : { key: found.key, revision };
 }
 
 function leaderOf({ keys: [first] }: RangeRead): Leader | null {

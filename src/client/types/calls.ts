@@ -233,6 +233,9 @@ export interface ElectOptions extends CallOptions {
 export interface LockOptions extends ElectOptions {
   /** Describes the holder to others. @default empty */
   readonly value?: Data | undefined;
+  /** How many may hold it at once, at most 1000. CONFLICT while others hold it or wait for it with
+   * another number. @default 1 */
+  readonly holders?: number | undefined;
 }
 
 /** The first in a queue: the holder of a lock, or the elected leader. */

@@ -202,6 +202,10 @@ export interface WatchOptions {
   /** The first revision to report; a future one is waited for. COMPACTED if it was compacted.
    * @default the next revision */
   readonly revision?: number | undefined;
+  /** Begin with one item that has a put for each existing key. The watch then never fails with
+   * COMPACTED: it reads the keys again and gives the difference as one item. Not together with
+   * `revision` or `only`. @default false */
+  readonly initial?: boolean | undefined;
   /** @default both */
   readonly only?: 'put' | 'delete' | undefined;
   /** Also report the key and value before each change. @default false */
@@ -234,4 +238,26 @@ export interface Watch extends AsyncIterableIterator<WatchedRevision, undefined>
   close(): void;
   /** Same as `close`. */
   return(): Promise<IteratorResult<WatchedRevision, undefined>>;
+}
+
+/** Options of `liveMap`. `timeoutMillis` limits the first read; `signal` also ends the map. */
+export interface LiveMapOptions extends CallOptions {
+  /** The map has all keys that begin with this. */
+  readonly prefix: Data;
+}
+
+/** A copy of keys that follows every change, until it or its client is closed. Its keys are whole
+ * keys as text; keys that are not UTF-8 are left out. */
+export interface LiveMap extends ReadonlyMap<string, Uint8Array>, AsyncDisposable {
+  /** The revision of the last change that it has. */
+  readonly revision: number;
+  /** Aborted when the map cannot follow any more. The reason is the error. */
+  readonly signal: AbortSignal;
+  /** Gives the map now, and again after each change; a slow loop gets several changes at once. Ends
+   * when the map is closed. Throws the reason of `signal`. */
+  changes(): AsyncIterable<LiveMap>;
+  /** Waits until the map has the write with this revision, which must have changed a key of it. */
+  reached(revision: number): Promise<void>;
+  /** Stops following. The map keeps its content. */
+  close(): void;
 }

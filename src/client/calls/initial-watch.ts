@@ -1,0 +1,166 @@
+/**
+ * A watch that begins with the current values. It reads the keys at one revision and watches from
+ * the next. If that history is gone, after a compaction or a restore, it reads the keys again and
+ * reports the difference. It compares mod revisions, which no restore uses a second time.
+ *
+ * Invariant: a program that applies the events of each item has the keys as of that item's revision.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import type { KeyValue } from '../../machine/commands/key-commands.js';
+import { untilClosed } from '../readers/reader.js';
+import { FirstAbort } from '../support/abort.js';
+import type { CallOptions } from '../types/calls.js';
+import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
+
+/** The keys of a watch, and how to get them. */
+export interface WatchedKeys {
+  readonly client: { readonly isEnded: boolean };
+  readonly signal: AbortSignal | undefined;
+  /** Whether events have the previous value. */
+  readonly previous: boolean;
+  /** The limits of the first read, which then may fail. Null: it waits for a server without end. */
+  readonly first: CallOptions | null;
+  /** The current revision, and the keys as of it. */
+  read(limits: CallOptions): Promise<{ revision: number; pairs: AsyncIterable<KeyValue> }>;
+  /** Changes from a revision on. */
+  watch(revision: number, signal: AbortSignal): Watch;
+}
+
+interface State {
+  readonly revision: number;
+  readonly pairs: readonly KeyValue[];
+}
+
+type Result = IteratorResult<WatchedRevision, undefined>;
+
+const nothing = new Uint8Array(0);
+
+/** The current values as one item, then every change. It begins with the first `next`. */
+export class InitialWatch implements Watch {
+  readonly #keys: WatchedKeys;
+  readonly #closing = new AbortController();
+  /** What the program has, by `nameOf`. Values are kept only for `previous`. */
+  readonly #known = new Map<string, KeyValue>();
+  readonly #items: AsyncGenerator<WatchedRevision, undefined, undefined>;
+
+  constructor(keys: WatchedKeys) {
+    this.#keys = keys;
+    this.#items = untilClosed(this, this.#all());
+  }
+
+  /** Whether the watch or its client was closed. */
+  get isEnded(): boolean {
+    return this.#closing.signal.aborted || this.#keys.client.isEnded;
+  }
+
+  next(): Promise<Result> {
+    return this.#items.next();
+  }
+
+  return(): Promise<Result> {
+    // A generator returns only after its pending `next`, which the abort ends.
+    this.#closing.abort();
+    return this.#items.return(undefined);
+  }
+
+  close(): void {
+    void this.return();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
+  async *#all(): AsyncGenerator<WatchedRevision, void, undefined> {
+    const { signal: own, first } = this.#keys;
+    const either = new FirstAbort([this.#closing.signal, ...(own ? [own] : [])]);
+    const { signal } = either;
+    try {
+      for (let limits = first; ; limits = null) {
+        try {
+          yield* this.#from(await this.#read(limits, signal), signal);
+          return;
+        } catch (error) {
+          if (!(error instanceof QuorateError && error.code === 'COMPACTED')) throw error;
+        }
+      }
+    } finally {
+      either.stop();
+    }
+  }
+
+  async #read(limits: CallOptions | null, signal: AbortSignal): Promise<State> {
+    for (;;) {
+      try {
+        const found = await this.#keys.read({ ...limits, signal });
+        const pairs: KeyValue[] = [];
+        for await (const pair of found.pairs) pairs.push(pair);
+        return { revision: found.revision, pairs };
+      } catch (error) {
+        const isOver = limits !== null || signal.aborted || this.isEnded;
+        if (isOver || !(error instanceof QuorateError) || error.retry === 'never') throw error;
+      }
+    }
+  }
+
+  async *#from(state: State, signal: AbortSignal): AsyncGenerator<WatchedRevision> {
+    const { revision } = state;
+    // Begun before the program gets the values: the history may be compacted while it works.
+    const changes = this.#keys.watch(revision + 1, signal);
+    try {
+      yield this.#noted({ revision, events: this.#difference(state) });
+      for await (const item of changes) yield this.#noted(item);
+    } finally {
+      changes.close();
+    }
+  }
+
+  /** The events that turn what the program has into this state. */
+  #difference({ revision, pairs }: State): readonly KeyEvent[] {
+    const gone = new Map(this.#known);
+    const before = (previous: KeyValue | undefined) =>
+      previous && this.#keys.previous ? { previous } : {};
+    const events: KeyEvent[] = [];
+    for (const pair of pairs) {
+      const name = nameOf(pair.key);
+      const old = gone.get(name);
+      gone.delete(name);
+      if (old?.modRevision !== pair.modRevision)
+        events.push({ type: 'put', ...pair, ...before(old) });
+    }
+    const deleted = {
+      value: nothing,
+      createRevision: 0,
+      modRevision: revision,
+      version: 0,
+      lease: 0,
+    };
+    for (const old of gone.values()) {
+      events.push({ type: 'delete', key: old.key, ...deleted, ...before(old) });
+    }
+    return events;
+  }
+
+  #noted(item: WatchedRevision): WatchedRevision {
+    for (const { type, previous: _, ...pair } of item.events) {
+      const name = nameOf(pair.key);
+      if (type === 'delete') this.#known.delete(name);
+      else {
+        // Copies, because the program may change what it gets.
+        const value = this.#keys.previous ? new Uint8Array(pair.value) : nothing;
+        this.#known.set(name, { ...pair, key: new Uint8Array(pair.key), value });
+      }
+    }
+    return item;
+  }
+}
+
+/** One character for each byte, so that different keys have different names. */
+function nameOf(key: Uint8Array): string {
+  return String.fromCharCode(...key);
+}
