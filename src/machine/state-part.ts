@@ -1,6 +1,6 @@
 /**
- * The interface of every kind of state in the machine: streams, keys, leases, sessions, members and
- * the policy. The machine passes each command and row to the kind that it belongs to (formats.ts).
+ * The interface of every kind of state in the machine, such as streams, keys, leases or
+ * sessions. The machine passes each command and row to the kind that it belongs to (formats.ts).
  * The bytes of a kind are defined in its `…-format.ts`.
  *
  * Invariant: all state depends on the log alone. Equal entries give equal states, replies and rows

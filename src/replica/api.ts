@@ -217,8 +217,8 @@ export interface ReplicaApi {
   onAppended(stream: string, changed: () => void): () => void;
   /** Begins to read the streams with a prefix. Calls `changed` when there may be more to read. */
   readPrefix(prefix: string, position: PrefixPosition, changed: () => void): PrefixCursor;
-  /** Calls `wake` once, when the group has a record for one more consumer or does not exist; perhaps
-   * within this call. @returns a function that ends the wait. */
+  /** Calls `wake` once, when the group has a record for one more consumer or does not exist;
+   * perhaps within this call. @returns a function that ends the wait. */
   onDeliverable(group: GroupName, wake: () => void): () => void;
   /** The consumer groups of a stream, by name. */
   groups(

@@ -31,14 +31,21 @@ function collected<Item>(follow: AsyncIterable<Item>) {
 
 test('writers of different keys do not conflict; writers of one key do', async () => {
   const { clock, client } = started();
-  const append = (key: string, lastOfKey: number) => client.append(key, { key, expectSeq: { lastOfKey } });
+  const append = (key: string, lastOfKey: number) =>
+    client.append(key, { key, expectSeq: { lastOfKey } });
   const first = await clock.until(Promise.all([append('a', 0), append('b', 0), append('a', 1)]));
-  assert.equal(first.map(({ seq }) => seq), [1, 2, 3]);
+  assert.equal(
+    first.map(({ seq }) => seq),
+    [1, 2, 3],
+  );
   const { code, hints } = await clock.until(errorOf(append('a', 1)));
   assert.equal([code, hints.expected], ['CONFLICT', 3]);
   await clock.until(client.trim(3));
   assert.is((await clock.until(append('b', 0))).seq, 4, 'a trimmed record does not count');
-  assert.is((await errorOf(client.append('x', { expectSeq: { lastOfKey: 0 } }))).code, 'BAD_REQUEST');
+  assert.is(
+    (await errorOf(client.append('x', { expectSeq: { lastOfKey: 0 } }))).code,
+    'BAD_REQUEST',
+  );
 });
 
 test('a read of a key gives the same as a read of all and a filter', async () => {
@@ -46,7 +53,10 @@ test('a read of a key gives the same as a read of all and a filter', async () =>
   const rng = new Rng(1);
   await clock.until(client.setRetention({ recordsMax: 150 }));
   const writes = Array.from({ length: 400 }, (_, at) =>
-    client.appendBatch([`${at}`, 'more'].slice(rng.below(2)), at % 7 ? { key: `k${rng.below(30)}` } : {}),
+    client.appendBatch(
+      [`${at}`, 'more'].slice(rng.below(2)),
+      at % 7 ? { key: `k${rng.below(30)}` } : {},
+    ),
   );
   await clock.until(Promise.all(writes));
   const { firstSeq } = await clock.until(client.tail());
@@ -73,19 +83,23 @@ test('a follow of a rare key survives retention and a change of servers', async 
   assert.equal([found.items.map(text), found.code], [['first', 'second'], '']);
 });
 
-test('a follow of a prefix gives the order of the log, from any record and across losses', async () => {
+test('a follow of a prefix gives the log order, from any record and across losses', async () => {
   const { clock, cluster, client } = started();
   const rng = new Rng(2);
   const expected: string[] = [];
   const write = (): Promise<unknown> => {
-    const streams = Array.from({ length: 1 + rng.below(3) }, () => `${rng.below(9) ? 'in' : 'io'}/${rng.below(40)}`);
+    const streams = Array.from(
+      { length: 1 + rng.below(3) },
+      () => `${rng.below(9) ? 'in' : 'io'}/${rng.below(40)}`,
+    );
     const appends = streams.map((stream, at) => ({ stream, append: `${expected.length} ${at}` }));
     const inside = appends.filter(({ stream }) => stream.startsWith('in/'));
     inside.sort((a, b) => Number(a.stream > b.stream) - Number(a.stream < b.stream));
     expected.push(...inside.map(({ stream, append }) => `${stream} ${append}`));
     return client.txn({ do: appends });
   };
-  const names = (items: readonly PrefixRecord[]) => items.map((item) => `${item.stream} ${text(item)}`);
+  const names = (items: readonly PrefixRecord[]) =>
+    items.map((item) => `${item.stream} ${text(item)}`);
   await clock.until(Promise.all(Array.from({ length: 300 }, write)));
   const found = collected(cluster.client().follow({ prefix: 'in/' }));
   for (let round = 0; round < 30; round++) {
@@ -107,7 +121,10 @@ test('one follow of a prefix covers more streams than a client may follow one by
   await clock.until(Promise.all(streams.map((stream) => client.append('r', { stream }))));
   const found = collected(client.follow({ prefix: 's/' }));
   await clock.pass(10);
-  assert.equal(found.items.map(({ stream }) => stream), streams);
+  assert.equal(
+    found.items.map(({ stream }) => stream),
+    streams,
+  );
 });
 
 test('a follow of a prefix fails if records that it has not read are trimmed', async () => {
@@ -122,7 +139,9 @@ test('a follow of a prefix fails if records that it has not read are trimmed', a
   const resumed = collected(client.follow({ prefix: 'p/', after: found.items[0] }));
   await clock.pass(10);
   assert.is(resumed.code, 'TRIMMED');
-  await clock.until(Promise.all([client.append('x', { stream: 'p/c' }), client.trim(2, { stream: 'p/c' })]));
+  await clock.until(
+    Promise.all([client.append('x', { stream: 'p/c' }), client.trim(2, { stream: 'p/c' })]),
+  );
   await clock.pass(1000);
   assert.equal([found.items.length, found.code], [1, 'TRIMMED']);
 });
@@ -141,14 +160,21 @@ test('a transaction appends to several streams and writes keys, or does nothing'
   assert.is((await clock.until(errorOf(client.txn({ do: transfer(0) })))).code, 'CONFLICT');
   await clock.until(client.txn({ if: [{ keys: 'transfers', version: 0 }], else: transfer(1) }));
   const { records } = await clock.until(client.read());
-  assert.equal(records.map((record) => `${record.key}${text(record)}`), ['ann-5', 'bob+5', 'ann-5', 'bob+5']);
+  assert.equal(
+    records.map((record) => `${record.key}${text(record)}`),
+    ['ann-5', 'bob+5', 'ann-5', 'bob+5'],
+  );
   assert.is((await clock.until(client.tail({ stream: 'audit' }))).nextSeq, 3);
   assert.is(await clock.until(client.add('transfers', 0)), 2);
 });
 
 test('a transaction may not append to one stream in two branches', async () => {
   const { clock, client } = started();
-  const branches = { if: [{ keys: 'k', version: 1 }], do: [{ append: 'a' }], else: [{ append: 'b' }] };
+  const branches = {
+    if: [{ keys: 'k', version: 1 }],
+    do: [{ append: 'a' }],
+    else: [{ append: 'b' }],
+  };
   assert.match((await clock.until(errorOf(client.txn(branches)))).message, 'same branch');
 });
 

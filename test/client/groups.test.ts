@@ -160,7 +160,7 @@ test('a record that crashes its consumers takes no other one to the dead letters
   assert.is(cluster.machine.leases.size, 0);
 });
 
-test('a delayed record waits for its time, also in a later group, and blocks no other', async () => {
+test('a delayed record waits, also in a later group, and blocks no other', async () => {
   const { clock, client, worker } = await queue(0);
   await clock.until(client.append('later', { stream, delayMillis: 5000 }));
   await clock.until(client.append('now', { stream }));
@@ -184,7 +184,7 @@ test('an acknowledgement and its actions are done together or not at all', async
   assert.is((await state())?.firstOpenSeq, 2);
 });
 
-test('records behind a slow job go to another consumer, and that is no second delivery', async () => {
+test('records behind a slow job go to another consumer, as their first delivery', async () => {
   const { clock, worker, sleep } = await queue(500);
   const deliveries: number[] = [];
   worker((job) => deliveries.push(job.deliveries) && job.seq === 300 && sleep(60_000));

@@ -55,7 +55,10 @@ test('an idempotency key belongs to its stream, and ends after its time', async 
   await clock.pass(1000);
   assert.ok((await append('a')) > first);
   const { records } = await clock.until(client.read({ stream: 'a' }));
-  assert.equal(records.map(({ data }) => Buffer.from(data).toString()), ['a', 'a']);
+  assert.equal(
+    records.map(({ data }) => Buffer.from(data).toString()),
+    ['a', 'a'],
+  );
 });
 
 test('a write that fails does not use up its idempotency key', async () => {
@@ -78,7 +81,12 @@ test('a key with a time to live ends after it, unless it is written again', asyn
   await clock.until(client.delete('deleted'));
   assert.equal([await value('ends'), cluster.machine.leases.size], ['v', 3]);
   await clock.pass(700);
-  const left = [await value('ends'), await value('renewed'), await value('stays'), await value('kept')];
+  const left = [
+    await value('ends'),
+    await value('renewed'),
+    await value('stays'),
+    await value('kept'),
+  ];
   assert.equal(left, [null, 'v', 'v', null]);
   assert.is((await errorOf(client.put('k', 'v', { ttlMillis: 1, lease: 1 }))).code, 'BAD_REQUEST');
 });
@@ -95,7 +103,8 @@ test('a transaction can move the lease of one key with a time to live to another
 
 test('add counts from 0, and its time to live begins with the key', async () => {
   const { clock, client, value } = started();
-  const add = (amount: number) => clock.until(client.add('n', amount, { ttlMillis: 2000 }));
+  const add = async (amount: number) =>
+    await clock.until(client.add('n', amount, { ttlMillis: 2000 }));
   assert.is(await add(5), 5);
   await clock.pass(1500);
   assert.equal([await add(-7), await value('n')], [-2, '-2']);
@@ -106,10 +115,18 @@ test('add counts from 0, and its time to live begins with the key', async () => 
 test('add refuses a value that is no whole number, and a sum that is not exact', async () => {
   const { clock, client, value } = started();
   const largest = String(Number.MAX_SAFE_INTEGER);
-  const cases = [['', 'CONFLICT'], ['1.5', 'CONFLICT'], ['1e3', 'CONFLICT'], [largest, 'TOO_LARGE']] as const;
+  const cases = [
+    ['', 'CONFLICT'],
+    ['1.5', 'CONFLICT'],
+    ['1e3', 'CONFLICT'],
+    [largest, 'TOO_LARGE'],
+  ] as const;
   for (const [old, code] of cases) {
     await clock.until(client.put('n', old));
-    assert.equal([(await clock.until(errorOf(client.add('n', 1)))).code, await value('n')], [code, old]);
+    assert.equal(
+      [(await clock.until(errorOf(client.add('n', 1)))).code, await value('n')],
+      [code, old],
+    );
   }
   assert.is((await errorOf(client.add('n', 0.5))).code, 'BAD_REQUEST');
 });

@@ -39,9 +39,9 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: 'lease-ends-a-moment-early',
     traps: [],
-    file: 'src/machine/cluster/leases.ts',
-    from: '(first.endMillis as number) >= this.#leaseMillis',
-    to: '(first.endMillis as number) > this.#leaseMillis',
+    file: 'src/machine/deadlines.ts',
+    from: '(first.endMillis as number) >= leaseMillis',
+    to: '(first.endMillis as number) > leaseMillis',
     killer: { file: leasesTest, test: 'a lease lives its whole life from the next reading on' },
     why: 'readings are cut to milliseconds: a client believes in a lease that has ended',
   },

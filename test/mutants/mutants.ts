@@ -15,6 +15,7 @@ import { compactionMutants } from './compaction-mutants.js';
 import { connectMutants } from './connect-mutants.js';
 import { distanceMutants } from './distance-mutants.js';
 import { electionMutants } from './election-mutants.js';
+import { entityMutants } from './entity-mutants.js';
 import { gossipMutants } from './gossip-mutants.js';
 import { integrityMutants } from './integrity-mutants.js';
 import { keyMutants } from './key-mutants.js';
@@ -50,6 +51,7 @@ export const mutants: readonly Mutant[] = [
   ...lockMutants,
   ...watchMutants,
   ...readerMutants,
+  ...entityMutants,
   ...membershipMutants,
   ...bootstrapMutants,
   ...gossipMutants,

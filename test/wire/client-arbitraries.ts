@@ -169,10 +169,7 @@ export const clientReply: fc.Arbitrary<ClientReply> = fc.oneof(
   fc.record({
     type: fc.constant('records' as const),
     id,
-    records: fc.array(
-      streamRecord,
-      { maxLength: 5 },
-    ),
+    records: fc.array(streamRecord, { maxLength: 5 }),
     nextSeq: counter,
     firstSeq: fc.oneof(fc.constant(1), counter),
     complete: fc.boolean(),

@@ -81,15 +81,15 @@ const requests: [ClientRequest, string][] = [
   [{ type: 'command', id: 7, command: new Uint8Array([1, 2]) }, `01${u64(7)}0102`],
   [
     read({ from: { seq: 2 }, backwards: false, limit: 3, bytesMax: 0 }),
-    `02${u64(1)}010000007300${u64(2)}00${u64(3)}${u64(0)}01`,
+    `02${u64(1)}010000007300${u64(2)}00${u64(3)}${u64(0)}0001`,
   ],
   [
     read({ from: { timeMillis: 5 }, backwards: true, limit: 3, bytesMax: 4 }),
-    `02${u64(1)}010000007301${u64(5)}01${u64(3)}${u64(4)}01`,
+    `02${u64(1)}010000007301${u64(5)}01${u64(3)}${u64(4)}0001`,
   ],
   [
     { type: 'follow', id: 1, stream: 's', fromSeq: 0, credit: 9 },
-    `03${u64(1)}0100000073${u64(0)}${u64(9)}00`,
+    `03${u64(1)}0100000073${u64(0)}${u64(9)}0000`,
   ],
   [
     {
@@ -100,7 +100,7 @@ const requests: [ClientRequest, string][] = [
       origin: { sharedIndex: 7, index: 8, term: 6, timeMillis: 5 },
       credit: 9,
     },
-    `03${u64(1)}0100000073${u64(0)}${u64(9)}01${u64(7)}${u64(8)}${u64(6)}${u64(5)}`,
+    `03${u64(1)}0100000073${u64(0)}${u64(9)}01${u64(7)}${u64(8)}${u64(6)}${u64(5)}00`,
   ],
   [{ type: 'tail', id: 1, stream: 's', consistency: 'stale' }, `13${u64(1)}010000007300`],
   [
@@ -155,7 +155,7 @@ const replies: [ClientReply, string][] = [
       firstSeq: 1,
       complete: true,
     },
-    `03${u64(1)}${u64(6)}${u64(1)}0101000000${u64(2)}${u64(3)}${u64(4)}${u64(5)}01000000ab`,
+    `03${u64(1)}${u64(6)}${u64(1)}0101000000${u64(2)}${u64(3)}${u64(4)}${u64(5)}01000000ab00`,
   ],
   [{ type: 'tail', id: 1, state }, `0d${u64(1)}${stateBytes}`],
   [
@@ -227,14 +227,14 @@ test('counts that lie are refused', () => {
 
 test('more rows than the limit are refused though they are there', () => {
   const head = encodeReply(noRecords);
-  const bytes = Buffer.alloc(head.length + 36 * (batchRecordsMax + 1));
+  const bytes = Buffer.alloc(head.length + 37 * (batchRecordsMax + 1));
   bytes.set(head);
   for (const [count, fits] of [
     [batchRecordsMax, true],
     [batchRecordsMax + 1, false],
   ] as const) {
     bytes.writeUInt32LE(count, head.length - 4);
-    const frame = bytes.subarray(0, head.length + 36 * count);
+    const frame = bytes.subarray(0, head.length + 37 * count);
     if (fits) decodeReply(frame);
     else assert.throws(() => decodeReply(frame), isWireError);
   }

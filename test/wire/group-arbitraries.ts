@@ -20,10 +20,16 @@ const id = counter;
 export function groupCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<GroupCommand> {
   return fc.oneof(
     fc.record({
-      op: is('consume'), tag, ...names, lease: counter, createAt: fc.option(counter),
-      acknowledged: seqs, returned: seqs,
+      op: is('consume'),
+      tag,
+      ...names,
+      lease: counter,
+      createAt: fc.option(counter),
+      acknowledged: seqs,
+      returned: seqs,
       retries: fc.array(fc.record({ seq: counter, delayMillis: counter }), { maxLength: 2 }),
-      trims: fc.boolean(), limit: counter,
+      trims: fc.boolean(),
+      limit: counter,
     }),
     fc.record({ op: is('deleteGroup'), tag, ...names }),
   );
@@ -38,11 +44,29 @@ export const groupReply: fc.Arbitrary<GroupReply> = fc.oneof(
 /** Every row of groups. */
 export const groupRow: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({ kind: is('group'), ...names, nextSeq: counter, trimmed: counter }),
-  fc.record({ kind: is('openRecord'), seq: counter, deliveries: counter, lease: counter, isDelayed: fc.boolean() }),
-  fc.record({ kind: is('delay'), id: line, ...names, seq: counter, ttlMillis: counter, endMillis: fc.option(positive) }),
+  fc.record({
+    kind: is('openRecord'),
+    seq: counter,
+    deliveries: counter,
+    lease: counter,
+    isDelayed: fc.boolean(),
+  }),
+  fc.record({
+    kind: is('delay'),
+    id: line,
+    ...names,
+    seq: counter,
+    ttlMillis: counter,
+    endMillis: fc.option(positive),
+  }),
 );
 
-const position = fc.record({ index: counter, stream: line, seq: counter, beganAt: fc.option(counter) });
+const position = fc.record({
+  index: counter,
+  stream: line,
+  seq: counter,
+  beganAt: fc.option(counter),
+});
 
 /** Requests about groups and prefixes. */
 export const groupQuestion: fc.Arbitrary<ClientRequest> = fc.oneof(
@@ -51,12 +75,24 @@ export const groupQuestion: fc.Arbitrary<ClientRequest> = fc.oneof(
   fc.record({ type: is('followPrefix'), id, prefix: line, position, credit: counter }),
 );
 
-const state = fc.record({ name: line, firstOpenSeq: counter, waiting: counter, held: counter, delayed: counter, trimmed: counter });
+const state = fc.record({
+  name: line,
+  firstOpenSeq: counter,
+  waiting: counter,
+  held: counter,
+  delayed: counter,
+  trimmed: counter,
+});
 const prefixRecord = fc.tuple(streamRecord, line).map(([each, stream]) => ({ ...each, stream }));
 
 /** Their answers. */
 export const groupAnswer: fc.Arbitrary<ClientReply> = fc.oneof(
   fc.record({ type: is('groups'), id, groups: fc.array(state, { maxLength: 2 }) }),
   fc.record({ type: is('deliverable'), id }),
-  fc.record({ type: is('prefixRecords'), id, beganAt: counter, records: fc.array(prefixRecord, { maxLength: 3 }) }),
+  fc.record({
+    type: is('prefixRecords'),
+    id,
+    beganAt: counter,
+    records: fc.array(prefixRecord, { maxLength: 3 }),
+  }),
 );

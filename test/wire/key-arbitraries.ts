@@ -103,14 +103,27 @@ const conditions: fc.Arbitrary<AppendConditions> = fc
   )
   .filter((all) => Object.values(all).some((one) => one !== null));
 
-const plain = { op: fc.constant('append' as const), stream: line, records: fc.array(bytes, { maxLength: 8, size: 'max' }) };
+const plain = {
+  op: fc.constant('append' as const),
+  stream: line,
+  records: fc.array(bytes, { maxLength: 8, size: 'max' }),
+};
 
 const append: fc.Arbitrary<AppendOp> = fc.oneof(
   fc.record(plain),
-  fc.record({ ...plain, key: line, delayMillis: counter, conditions }, { requiredKeys: ['op', 'stream', 'records'] }),
+  fc.record(
+    { ...plain, key: line, delayMillis: counter, conditions },
+    { requiredKeys: ['op', 'stream', 'records'] },
+  ),
 );
 
-const acknowledge = fc.record({ op: fc.constant('acknowledge' as const), stream: line, group: line, lease: counter, seq: counter });
+const acknowledge = fc.record({
+  op: fc.constant('acknowledge' as const),
+  stream: line,
+  group: line,
+  lease: counter,
+  seq: counter,
+});
 
 const simple = fc.oneof(put, deleteRange, question, fc.oneof(add, append, acknowledge));
 

@@ -28,13 +28,16 @@ export const streamState: fc.Arbitrary<StreamState> = fc.record({
 });
 
 /** Which records to read: often the plain way, forwards from a sequence. */
-export const readRange: fc.Arbitrary<ReadRange> = fc.record({
-  from: fc.oneof(fc.record({ seq: counter }), fc.record({ timeMillis: counter })),
-  backwards: fc.boolean(),
-  limit: counter,
-  bytesMax: fc.oneof(fc.constant(0), counter),
-  key: label,
-}, { requiredKeys: ['from', 'backwards', 'limit', 'bytesMax'] });
+export const readRange: fc.Arbitrary<ReadRange> = fc.record(
+  {
+    from: fc.oneof(fc.record({ seq: counter }), fc.record({ timeMillis: counter })),
+    backwards: fc.boolean(),
+    limit: counter,
+    bytesMax: fc.oneof(fc.constant(0), counter),
+    key: label,
+  },
+  { requiredKeys: ['from', 'backwards', 'limit', 'bytesMax'] },
+);
 
 /** A record, with or without a key. */
 export const streamRecord: fc.Arbitrary<StreamRecord> = fc.record(

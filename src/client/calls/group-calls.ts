@@ -1,6 +1,6 @@
 /**
- * The client's calls about consumer groups. `consume` runs one consumer (consumer.ts) after another:
- * when a lease is lost, the next consumer continues under a new one.
+ * The client's calls about consumer groups. `consume` runs one consumer (consumer.ts) after
+ * another: when a lease is lost, the next consumer continues under a new one.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -38,10 +38,10 @@ export abstract class GroupCalls extends LockCalls {
   #isClosing = false;
 
   /**
-   * Runs `handler` for records of a stream, as one of the consumers of a group. The group is created
-   * if it does not exist. Each record is delivered at least once, to one consumer at a time. The call
-   * continues through outages, and resolves when `signal` is aborted or the client is closed. Rejects
-   * with NOT_FOUND if the group is deleted.
+   * Runs `handler` for records of a stream, as one of the consumers of a group. The group is
+   * created if it does not exist. Each record is delivered at least once, to one consumer at a
+   * time. The call continues through outages, and resolves when `signal` is aborted or the client
+   * is closed. Rejects with NOT_FOUND if the group is deleted.
    */
   async consume(options: ConsumeOptions, handler: JobHandler): Promise<void> {
     const read = takes.consume.options(options);
@@ -164,7 +164,7 @@ function result(reply: DoneReply): Delivered | null {
 function settingsOf(read: ReturnType<typeof takes.consume.options>): ConsumerSettings {
   const { stream, group, deadLetterStream = `dead/${stream}/${group}` } = read;
   if (deadLetterStream === stream || utf8Length(deadLetterStream) > streamNameBytesMax) {
-    const message = `deadLetterStream must be another stream, with at most ${streamNameBytesMax} bytes`;
+    const message = `deadLetterStream must be another name, of at most ${streamNameBytesMax} bytes`;
     throw new QuorateError('BAD_REQUEST', message);
   }
   const print = (error: unknown, { seq, deliveries }: Job): void => {

@@ -1,7 +1,7 @@
 /**
- * Turns the arguments of key calls and appends into operations of the state machine. Each option is here once,
- * with its kind. Callers may be plain JavaScript, or a line of JSON: an unknown option is refused,
- * not ignored.
+ * Turns the arguments of key calls and appends into operations of the state machine. Each option is
+ * here once, with its kind. Callers may be plain JavaScript, or a line of JSON: an unknown option
+ * is refused, not ignored.
  */
 
 import {

@@ -1,8 +1,8 @@
 /**
- * Follows a stream, or all streams with a prefix, across connections and servers. The grant depends on the
- * size of the records. Invariant: no record is skipped. After a loss, the follow continues behind
- * the last record received. It ends with TRIMMED if the server does not keep that place any more,
- * or if a cluster that replaced the former one has lost records that the follow received.
+ * Follows a stream, or all streams with a prefix, across connections and servers. The grant depends
+ * on the size of the records. Invariant: no record is skipped. After a loss, the follow continues
+ * behind the last record received. It ends with TRIMMED if the server does not keep that place any
+ * more, or if a cluster that replaced the former one has lost records that the follow received.
  */
 
 import { QuorateError } from '../../base/errors.js';

@@ -50,8 +50,8 @@ export interface Job extends StreamRecord {
   readonly signal: AbortSignal;
   /**
    * Acknowledges the record now, and resolves when that is committed. The `actions` are done in the
-   * same transaction, so they take effect exactly once. Rejects with FENCED if the consumer does not
-   * hold the record any more, or with the error of an action; then nothing was done.
+   * same transaction, so they take effect exactly once. Rejects with FENCED if the consumer does
+   * not hold the record any more, or with the error of an action; then nothing was done.
    */
   ack(actions?: readonly KeyAction[]): Promise<void>;
   /** Gives the record back, for another delivery. Rejects with FENCED as `ack` does. */

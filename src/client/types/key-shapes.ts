@@ -81,8 +81,8 @@ export interface PutOptions
 
 /** Options of `add`. */
 export interface AddOptions extends CallOptions, FenceOption, IdempotencyOptions {
-  /** If this call creates the key, the key is deleted after this time, milliseconds. Later additions
-   * do not extend it. */
+  /** If this call creates the key, the key is deleted after this time, milliseconds. Later
+   * additions do not extend it. */
   readonly ttlMillis?: number;
 }
 

@@ -1,6 +1,7 @@
 /**
- * All follows of one client, and its consumers that wait for a record. The follows take turns at reading. Otherwise a client that comes from a lost
- * server with a thousand follows would make this one hold a thousand answers at once.
+ * All follows of one client, and its consumers that wait for a record. The follows take turns at
+ * reading. Otherwise a client that comes from a lost server with a thousand follows would make this
+ * one hold a thousand answers at once.
  *
  * Invariant: a follow that had to wait is pumped later, after another one has read or by `drained`.
  */
@@ -344,8 +345,9 @@ class StreamFollow extends Follow {
   }
 
   #lost(expected: number): ErrorInfo {
+    const { stream } = this.#request;
     const message =
-      `this cluster replaced another one, and the records of the stream "${this.#request.stream}" ` +
+      `this cluster replaced another one, and the records of the stream "${stream}" ` +
       `from ${expected} on are lost: continue from there, and discard the ones that you ` +
       'have';
     return { code: 'TRIMMED', message, expected };

@@ -268,13 +268,15 @@ function refused(code: ErrorInfo['code'], message: string): Admission {
   return { kind: 'refused', error: { code, message } };
 }
 
-/** Bytes of the keys and values in a reply; 0 for replies that only contain numbers. */
+/** Bytes of the keys, values and lists in a reply; 0 for one that only contains a few numbers. */
 export function replyBytes(reply: Reply): number {
   switch (reply.kind) {
     case 'put':
     case 'deleted':
     case 'txn':
       return resultBytes(reply);
+    case 'delivered':
+      return 8 * reply.seqs.length;
     default:
       return 0;
   }

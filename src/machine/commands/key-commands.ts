@@ -41,8 +41,8 @@ export interface PutOp {
   /** 0: no lease. Null: keep the current one; NOT_FOUND if the key does not exist. LEASE_NOT_FOUND
    * if there is no such lease. */
   readonly lease: number | null;
-  /** Attaches the key to a new lease of this duration, instead of `lease`. That lease also ends when
-   * it has no keys any more. */
+  /** Attaches the key to a new lease of this duration, instead of `lease`. That lease also ends
+   * when it has no keys any more. */
   readonly ttlMillis?: number;
   /** Return the previous value. */
   readonly prevKv: boolean;

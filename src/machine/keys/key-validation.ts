@@ -62,8 +62,8 @@ function txnFault(txn: TxnOp): ErrorInfo | null {
 }
 
 /**
- * Whether all appends to one stream are in one branch. A reader of the log entry does not know which
- * branches were chosen, but must find the records of a stream in it.
+ * Whether all appends to one stream are in one branch. A reader of the log entry does not know
+ * which branches were chosen, but must find the records of a stream in it.
  * @param branch identifies the branch that contains `txn`
  * @param branches the branch of each stream so far
  */

@@ -5,8 +5,8 @@
  * snapshot's header, not in a row.
  *
  * Order: policy · tombstones · history · leases · keys and their versions · sessions, each with its
- * replies · time checkpoints · streams, each with the rows that belong to it · consumer groups, each
- * with its open records · delays · idempotency keys.
+ * replies · time checkpoints · streams, each with the rows that belong to it · consumer groups,
+ * each with its open records · delays · idempotency keys.
  */
 
 import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';

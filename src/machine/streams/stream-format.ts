@@ -151,7 +151,8 @@ export function peekRecord(bytes: Uint8Array, offset: number): Uint8Array {
   return view(bytes, data + start, end - start);
 }
 
-/** The key of the records of an encoded append, without decoding them; undefined: they have none. */
+/** The key of the records of an encoded append, without decoding them; undefined: they have
+ * none. */
 export function peekKey(bytes: Uint8Array): string | undefined {
   return optionsOf(bytes)?.key;
 }
@@ -190,7 +191,8 @@ function writeOptions(writer: ByteWriter, options: AppendOptions): void {
   if (key !== undefined) writer.utf8(key, commandBytesMax, 'key');
 }
 
-/** Decodes the optional fields, after `nameOfAppend` has checked the flags; null: there are none. */
+/** Decodes the optional fields, after `nameOfAppend` has checked the flags; null: there are
+ * none. */
 function optionsOf(bytes: Uint8Array): AppendOptions | null {
   const at = headBytes + (bytes[2] === 0 ? 0 : tagBytes);
   const flags = bytes[at] as number;

@@ -1,7 +1,7 @@
 /**
- * Reads the records of all streams with a prefix, in the order of the log. Records of one entry come
- * by the name of their stream. The reader merges the streams: it keeps the next record of each one
- * that has unread records. So a position is one record, however many streams there are.
+ * Reads the records of all streams with a prefix, in the order of the log. Records of one entry
+ * come by the name of their stream. The reader merges the streams: it keeps the next record of each
+ * one that has unread records. So a position is one record, however many streams there are.
  *
  * Invariant: no record after the position is skipped. If one was trimmed, the read fails.
  */

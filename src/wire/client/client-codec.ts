@@ -250,7 +250,8 @@ const records = record<Omit<Records, 'type'>>({
   records: list(u32, streamRecord, batchRecordsMax, 'records'),
 });
 
-/** The length of a records reply without its keys, bytes. @throws WireError when that is over a frame. */
+/** The length of a records reply without its keys, bytes. @throws WireError when that is over a
+ * frame. */
 function recordsBytes({ records: rows }: Records): number {
   let size = headBytes + tableHeadBytes + rows.length * recordHeadBytes;
   for (let i = 0; i < rows.length; i++) size += (rows[i] as StreamRecord).data.length;

@@ -349,7 +349,8 @@ export type ClientRequest =
       readonly key?: string;
       readonly credit: number;
     }
-  /** The same for all streams with a prefix, in the order of the log, in `prefixRecords` replies. */
+  /** The same for all streams with a prefix, in the order of the log, in `prefixRecords`
+   * replies. */
   | {
       readonly type: 'followPrefix';
       readonly id: number;

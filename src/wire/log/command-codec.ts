@@ -77,8 +77,8 @@ export interface RecordContent {
 }
 
 /**
- * Returns the records of one stream in an encoded command, by their offset from 0. The result throws
- * WireError for a record that does not exist.
+ * Returns the records of one stream in an encoded command, by their offset from 0. The result
+ * throws WireError for a record that does not exist.
  */
 export function recordsIn(bytes: Uint8Array, stream: string): (offset: number) => RecordContent {
   if (bytes[0] === appendCode) {
