@@ -32,7 +32,7 @@ const passedAtOnceMax = 10_000;
 /** Estimated bytes of a group, an open record and a delay in V8. */
 const groupCost = 1000;
 const recordCost = 120;
-const delayCost = 300;
+const delayCost = 200;
 
 /** The parts of the machine that groups use. */
 interface GroupParts {

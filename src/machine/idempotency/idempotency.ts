@@ -19,7 +19,7 @@ import { type IdempotencyRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
 /** Estimated bytes of an idempotency key in V8, without its text and the values in its reply. */
-const keyCost = 300;
+const keyCost = 450;
 
 interface UsedKey extends Deadline<string> {
   readonly reply: Reply;
