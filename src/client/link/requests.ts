@@ -14,7 +14,6 @@ import { WireError } from '../../wire/bytes/wire-error.js';
 import { encodeRequest } from '../../wire/client/client-codec.js';
 import type { ClientReply, ClientRequest } from '../../wire/client/client-messages.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
-import type { SessionCommand } from './backlog.js';
 import type { Link, Receiver } from './link.js';
 import { isFinal, nextStep } from './routing.js';
 import type { Targets } from './search.js';
@@ -32,7 +31,11 @@ export interface RequestLimits {
   readonly signal: AbortSignal | undefined;
 }
 
-type Doubt = Pick<SessionCommand, 'isInDoubt'>;
+/** A write whose caller gave up. */
+interface Doubt {
+  /** False once it is done, or can never be done. */
+  readonly isInDoubt: boolean;
+}
 
 /** What requests need to know of the session. */
 interface Writes {
