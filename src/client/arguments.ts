@@ -29,7 +29,7 @@ import {
   streamNameBytesMax,
 } from '../base/limits.js';
 import { nameBytesMax } from '../wire/bytes/text-limits.js';
-import type { Consistency } from '../wire/client/client-messages.js';
+import type { Consistency, PrefixPosition } from '../wire/client/client-messages.js';
 import {
   actions,
   amount,
@@ -57,7 +57,6 @@ import type {
   LockOptions,
   ObserveOptions,
   ReadOptions,
-  RecordPosition,
   RemoveOptions,
   RetentionLimits,
   SealOptions,
@@ -144,17 +143,16 @@ function callback<Callback>(): Kind<Callback> {
   return { wants: 'a function', read };
 }
 
-/** A record, or the three fields that identify it. */
-const position: Kind<RecordPosition> = {
-  wants: 'a record of a follow with a prefix, or its index, stream and seq',
+/** The text of a position (readers/follow.ts writes it). */
+const position: Kind<string, PrefixPosition> = {
+  wants: "the 'position' of a record",
   read: (given) => {
-    if (typeof given !== 'object' || given === null) return undefined;
-    const { index, stream, seq } = given as Partial<RecordPosition>;
-    return {
-      index: take(count, index, 'index'),
-      stream: take(streamName, stream, 'stream'),
-      seq: take(count, seq, 'seq'),
-    };
+    const parts =
+      typeof given === 'string' && /^(\d{1,16}):(\d{1,16}):(\d{1,16}):(.+)$/.exec(given);
+    if (!parts) return undefined;
+    const number = (at: number): number => take(whole, Number(parts[at]), '');
+    const stream = take(streamName, parts[4], '');
+    return { index: number(1), seq: number(2), beganAt: number(3), stream };
   },
 };
 

@@ -18,7 +18,7 @@ import type {
   OperatorReply,
   OperatorRequest,
   PrefixPosition,
-  PrefixRecord,
+  NamedRecord,
   ReadRange,
   StreamRecord,
   WatchRequest,
@@ -56,7 +56,7 @@ export interface RecordsRead {
 
 /** The next records of the streams with a prefix. */
 export interface PrefixRead {
-  readonly records: readonly PrefixRecord[];
+  readonly records: readonly NamedRecord[];
   /** See `PrefixPosition`. */
   readonly beganAt: number;
   /** Whether more can be read now. */

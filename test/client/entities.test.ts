@@ -6,9 +6,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import type { ReadOptions } from '../../src/client/types/calls.js';
+import type { PrefixRecord, ReadOptions } from '../../src/client/types/calls.js';
 import type { KeyAction } from '../../src/client/types/key-shapes.js';
-import type { PrefixRecord, StreamRecord } from '../../src/wire/client/client-messages.js';
+import type { StreamRecord } from '../../src/wire/client/client-messages.js';
 import { errorOf, three, world } from './world.js';
 
 const text = ({ data }: StreamRecord): string => Buffer.from(data).toString();
@@ -109,7 +109,7 @@ test('a follow of a prefix gives the log order, from any record and across losse
   await clock.pass(2000);
   assert.equal(names(found.items), expected);
   for (const at of [0, 1, 2, 3, 100, 101, expected.length - 1]) {
-    const rest = collected(client.follow({ prefix: 'in/', after: found.items[at] }));
+    const rest = collected(client.follow({ prefix: 'in/', after: found.items[at]?.position }));
     await clock.pass(10);
     assert.equal(names(rest.items), expected.slice(at + 1));
   }
@@ -136,14 +136,16 @@ test('a follow of a prefix fails if records that it has not read are trimmed', a
   cluster.cut('b:1');
   await clock.pass(1000);
   assert.equal([found.items.length, found.code], [1, ''], 'an earlier trim is no gap');
-  const resumed = collected(client.follow({ prefix: 'p/', after: found.items[0] }));
+  const after = found.items[0]?.position;
+  const resumed = collected(client.follow({ prefix: 'p/', after }));
   await clock.pass(10);
-  assert.is(resumed.code, 'TRIMMED');
+  assert.is(resumed.code, '', 'nor is it one after a restart');
   await clock.until(
     Promise.all([client.append('x', { stream: 'p/c' }), client.trim(2, { stream: 'p/c' })]),
   );
+  const late = collected(client.follow({ prefix: 'p/', after }));
   await clock.pass(1000);
-  assert.equal([found.items.length, found.code], [1, 'TRIMMED']);
+  assert.equal([found.items.length, found.code, late.code], [1, 'TRIMMED', 'TRIMMED']);
 });
 
 test('a transaction appends to several streams and writes keys, or does nothing', async () => {

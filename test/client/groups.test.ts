@@ -242,4 +242,45 @@ test('consume rejects with what onError throws', async () => {
   assert.match(String(await clock.until(ended.catch((error) => error))), 'fatal');
 });
 
+test('a record is not acknowledged after an ack with wrong actions', async () => {
+  const { clock, worker, state } = await queue(1);
+  worker((job) => job.ack([{ add: 'sum', amount: 1.5 }]).catch(() => {}));
+  await clock.pass(500);
+  assert.is((await state())?.delayed, 1);
+});
+
+test('a handler whose lease is lost gets its signal, and a stop waits for it', async () => {
+  const { clock, cluster, worker, sleep } = await queue(1);
+  const events: string[] = [];
+  const { stop, ended } = worker(
+    async (job) => {
+      job.signal.addEventListener('abort', () => events.push('aborted'));
+      cluster.fate = () => 'lost';
+      await job.ack([{ put: 'k', value: 'v' }]).catch(() => {});
+      await sleep(20_000);
+      // Nobody waits for this error.
+      void job.ack();
+      events.push('returned');
+    },
+    { ttlMillis: 1000 },
+  );
+  await clock.pass(10_000);
+  stop.abort();
+  await clock.until(ended);
+  assert.equal(events, ['aborted', 'returned']);
+});
+
+test('a trim frees the delays of its records', async () => {
+  const { clock, cluster, client, worker, state } = await queue(0);
+  await clock.until(client.appendBatch(['a', 'b', 'c'], { stream, delayMillis: 1e12 }));
+  worker(() => {});
+  await clock.pass(1000);
+  await clock.until(client.trim(3, { stream }));
+  await clock.pass(1000);
+  const { rows, done } = cluster.machine.freeze();
+  const delays = [...{ [Symbol.iterator]: () => rows }].filter(({ kind }) => kind === 'delay');
+  done();
+  assert.equal([delays.length, (await state())?.delayed, (await state())?.trimmed], [1, 1, 2]);
+});
+
 test.run();

@@ -211,8 +211,7 @@ export class Consumer {
     try {
       if (failure !== null) onError(failure.error, delivery);
     } catch (error) {
-      this.#handlers.thrown.push(error);
-      this.stop();
+      this.#handlers.fail(error);
     }
     this.#handlers.onFree();
   }
@@ -357,15 +356,16 @@ export interface RunningHandlers {
   count: number;
   /** Called when a handler has returned. */
   onFree: () => void;
-  /** What `onError` has thrown. */
-  readonly thrown: unknown[];
+  /** Stops the call, because `onError` has thrown this. */
+  readonly fail: (error: unknown) => void;
 }
 
 /** Whether a consumer can continue after this error, under a new lease. */
 export function isTemporary(error: unknown): boolean {
   if (!(error instanceof QuorateError)) return false;
   const { code } = error;
-  return !isFinal(code) || ['LEASE_NOT_FOUND', 'FENCED', 'SESSION_EXPIRED'].includes(code);
+  const passing = ['LEASE_NOT_FOUND', 'FENCED', 'SESSION_EXPIRED', 'STATE_FULL'];
+  return !isFinal(code) || passing.includes(code);
 }
 
 /** One delivery of a record. */
@@ -382,8 +382,10 @@ class Delivery implements Job {
   readonly #consumer: Consumer;
   /** The acknowledgement or retry; null: the consumer still holds the record. */
   #outcome: Promise<void> | null = null;
-  /** The transaction that acknowledges it, while that is in progress. It never rejects. */
+  /** The last `ack` with actions, or a call with wrong arguments. It never rejects. */
   #committing: Promise<void> | null = null;
+  /** Why the consumer does not hold it any more; null: it does. */
+  #lost: QuorateError | null = null;
   /** Created on demand: most handlers never use it. */
   #aborter: AbortController | null = null;
 
@@ -405,39 +407,29 @@ class Delivery implements Job {
   }
 
   ack(actions?: readonly KeyAction[]): Promise<void> {
-    let ops: readonly KeyOp[];
-    try {
-      ops = actions === undefined ? [] : jobTakes.ack.actions(actions);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-    return this.commit(ops);
+    return this.#end(() => this.commit(actions === undefined ? [] : jobTakes.ack.actions(actions)));
   }
 
   /** The same as `ack`, with checked operations. */
   commit(ops: readonly KeyOp[]): Promise<void> {
-    if (this.#outcome !== null) return this.#ended();
     const outcome = this.#consumer.acknowledge(this.seq, ops);
     this.#outcome = outcome;
     if (ops.length === 0) this.#consumer.hurry();
     else {
       this.#committing = outcome.catch(() => {
         this.#outcome = null;
+        if (this.#lost !== null) this.lose(this.#lost);
       });
     }
     return outcome;
   }
 
   retry(options?: RetryOptions): Promise<void> {
-    try {
-      const { delayMillis } = jobTakes.retry.options(options);
-      if (this.#outcome !== null) return this.#ended();
-      this.#outcome = this.#consumer.retry(this, delayMillis);
+    return this.#end(() => {
+      this.#outcome = this.#consumer.retry(this, jobTakes.retry.options(options).delayMillis);
       this.#consumer.hurry();
       return this.#outcome;
-    } catch (error) {
-      return Promise.reject(error);
-    }
+    });
   }
 
   /** Its handler has returned or thrown. A record whose transaction has failed is never
@@ -456,6 +448,7 @@ class Delivery implements Job {
 
   /** The consumer does not hold it any more. @returns false if it had ended before. */
   lose(reason: QuorateError): boolean {
+    this.#lost = reason;
     if (this.#outcome !== null) return false;
     this.#outcome = Promise.resolve();
     this.#aborter ??= new AbortController();
@@ -463,9 +456,21 @@ class Delivery implements Job {
     return true;
   }
 
-  #ended(): Promise<never> {
-    const twice = `record ${this.seq} was already acknowledged or retried: nothing was written`;
-    return Promise.reject(this.#aborter?.signal.reason ?? new QuorateError('BAD_REQUEST', twice));
+  /** Ends the delivery in the way that the program asks for, if it still can. */
+  #end(how: () => Promise<void>): Promise<void> {
+    if (this.#outcome !== null) {
+      const twice = `record ${this.seq} was already acknowledged or retried: nothing was written`;
+      const late = Promise.reject(this.#lost ?? new QuorateError('BAD_REQUEST', twice));
+      // A program does not have to wait for the result.
+      late.catch(() => {});
+      return late;
+    }
+    try {
+      return how();
+    } catch (error) {
+      this.#committing = Promise.resolve();
+      return Promise.reject(error);
+    }
   }
 }
 

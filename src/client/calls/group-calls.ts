@@ -9,7 +9,7 @@ import { utf8Length } from '../../base/utf8.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
 import { takes } from '../arguments.js';
 import type { DoneReply } from '../link/backlog.js';
-import { AbortWatch } from '../support/abort.js';
+import { AbortWatch, FirstAbort } from '../support/abort.js';
 import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
 import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
 import { strange } from './caller.js';
@@ -35,7 +35,7 @@ const defaultLimits = { timeoutMillis: undefined, signal: undefined };
 /** Calls about consumer groups. */
 export abstract class GroupCalls extends LockCalls {
   readonly #consumers = new Set<Consumer>();
-  #isClosing = false;
+  readonly #closing = new AbortController();
 
   /**
    * Runs `handler` for records of a stream, as one of the consumers of a group. The group is
@@ -47,30 +47,36 @@ export abstract class GroupCalls extends LockCalls {
     const read = takes.consume.options(options);
     const settings = settingsOf(read);
     const run = takes.consume.handler(handler);
-    const { signal, ttlMillis = Math.ceil(Math.min(read.ackTimeoutMillis, 10_000)) } = read;
+    const { ttlMillis = Math.ceil(Math.min(read.ackTimeoutMillis, 10_000)) } = read;
     this.begin();
-    const handlers: RunningHandlers = { count: 0, onFree: () => {}, thrown: [] };
-    const isStopped = () => signal?.aborted || this.#isClosing || handlers.thrown.length > 0;
+    const failed = new AbortController();
+    const others = read.signal === undefined ? [] : [read.signal];
+    const stopped = new FirstAbort([this.#closing.signal, failed.signal, ...others]);
+    const { signal } = stopped;
+    const fail = (error: unknown): void => failed.abort(error);
+    const handlers: RunningHandlers = { count: 0, onFree: () => {}, fail };
     let createAt: number | null = read.from === 'end' ? counterMax : read.from;
     this.core.holdProcess(true);
-    try {
-      while (!isStopped()) {
-        await this.#withLease({ ttlMillis, signal }, async (lease) => {
-          const deps = this.#depsOf(settings, lease);
-          const create = { ...settings, ...nothing, lease: lease.id, createAt };
-          if (createAt !== null) await deps.consume(create);
-          createAt = null;
-          if (!isStopped()) await this.#keep(new Consumer(settings, run, handlers, deps), signal);
-        }).catch((error: unknown) => {
-          if (isStopped()) return null;
-          if (!isTemporary(error)) throw error;
-          return new Promise<void>((resolve) => this.core.clock.after(restartMillis, resolve));
-        });
-      }
-    } finally {
-      this.core.holdProcess(false);
+    while (!signal.aborted) {
+      await this.#withLease({ ttlMillis, signal }, async (lease) => {
+        const deps = this.#depsOf(settings, lease);
+        const create = { ...settings, ...nothing, lease: lease.id, createAt };
+        if (createAt !== null) await deps.consume(create);
+        createAt = null;
+        if (!signal.aborted) await this.#keep(new Consumer(settings, run, handlers, deps), signal);
+      }).catch((error: unknown) => {
+        if (!signal.aborted && !isTemporary(error)) fail(error);
+        return until(signal, (done) => this.core.clock.after(restartMillis, done));
+      });
     }
-    if (handlers.thrown.length > 0) throw handlers.thrown[0];
+    // Handlers whose lease was lost may still run.
+    await until(this.#closing.signal, (done) => {
+      handlers.onFree = () => handlers.count === 0 && done();
+      handlers.onFree();
+    });
+    stopped.stop();
+    this.core.holdProcess(false);
+    failed.signal.throwIfAborted();
   }
 
   /** The consumer groups of a stream, by name. */
@@ -92,7 +98,7 @@ export abstract class GroupCalls extends LockCalls {
 
   /** Ends all consumers, and sends their last acknowledgements. Null: there are none. @internal */
   protected closeConsumers(): Promise<unknown> | null {
-    this.#isClosing = true;
+    this.#closing.abort();
     if (this.#consumers.size === 0) return null;
     const consumers = [...this.#consumers];
     for (const consumer of consumers) {
@@ -153,6 +159,17 @@ export abstract class GroupCalls extends LockCalls {
       },
     };
   }
+}
+
+/** Resolves when `begin` calls its argument, or when the signal is aborted. */
+async function until(signal: AbortSignal, begin: (done: () => void) => unknown): Promise<void> {
+  if (signal.aborted) return;
+  let watch: AbortWatch | undefined;
+  await new Promise<void>((resolve) => {
+    watch = new AbortWatch(signal, () => resolve());
+    begin(resolve);
+  });
+  watch?.stop();
 }
 
 const nothing = { acknowledged: [], returned: [], retries: [], trims: false, limit: 0 };

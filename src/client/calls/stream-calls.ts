@@ -5,7 +5,7 @@
 
 import { QuorateError } from '../../base/errors.js';
 import type { StreamChange, StreamState } from '../../machine/commands/commands.js';
-import type { PrefixRecord, ReadRange } from '../../wire/client/client-messages.js';
+import type { ReadRange } from '../../wire/client/client-messages.js';
 import { takes } from '../arguments.js';
 import type { DoneReply } from '../link/backlog.js';
 import { copied } from '../support/bytes.js';
@@ -15,6 +15,7 @@ import type {
   BatchResult,
   Data,
   FollowOptions,
+  PrefixRecord,
   ReadOptions,
   ReadResult,
   RetentionLimits,

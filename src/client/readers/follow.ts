@@ -12,11 +12,10 @@ import type {
   ClientRequest,
   FollowOrigin,
   PrefixPosition,
-  PrefixRecord,
   StreamRecord,
 } from '../../wire/client/client-messages.js';
 import type { ClusterMove } from '../link/cluster-binding.js';
-import type { RecordPosition, StreamFollow } from '../types/calls.js';
+import type { PrefixRecord, StreamFollow } from '../types/calls.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';
 
 const creditRecordsFirst = 64;
@@ -37,7 +36,7 @@ interface FollowPlan {
 /** The same for all streams with a prefix. */
 interface PrefixPlan {
   readonly prefix: string;
-  readonly after: RecordPosition | undefined;
+  readonly after: PrefixPosition | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -182,8 +181,7 @@ class PrefixFollow extends RecordsReader<PrefixRecord> {
   constructor({ prefix, after, signal }: PrefixPlan, deps: ReaderDeps, ended: Ended) {
     super(deps, signal, ended);
     this.#prefix = prefix;
-    const first = { index: 0, stream: '', seq: 0, beganAt: null };
-    this.#position = after === undefined ? first : { ...after, beganAt: 0 };
+    this.#position = after ?? { index: 0, stream: '', seq: 0, beganAt: null };
   }
 
   /** It continues if both clusters have the log up to its position. */
@@ -208,7 +206,10 @@ class PrefixFollow extends RecordsReader<PrefixRecord> {
     const { records, beganAt } = reply;
     const { index, stream, seq } = records.at(-1) ?? this.#position;
     this.#position = { index, stream, seq, beganAt };
-    this.giveAll(records, records.length);
+    const given = records.map((record) => {
+      return { ...record, position: `${record.index}:${record.seq}:${beganAt}:${record.stream}` };
+    });
+    this.giveAll(given, given.length);
   }
 }
 

@@ -135,17 +135,18 @@ export interface FollowOptions {
   readonly key?: string;
   /** Instead of the options above: follow all streams whose names begin with this. */
   readonly prefix?: string;
-  /** With `prefix`: continue after this record. @default begin with the first that are kept */
-  readonly after?: RecordPosition | undefined;
+  /** With `prefix`: the `position` of the last record that you have.
+   * @default begin with the first that are kept */
+  readonly after?: string | undefined;
   /** Ends the iteration with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Identifies a record among those of several streams. */
-export interface RecordPosition {
-  readonly index: number;
+/** A record that a follow with a prefix gives. */
+export interface PrefixRecord extends StreamRecord {
   readonly stream: string;
-  readonly seq: number;
+  /** Pass this text as `after` to continue with the next record. */
+  readonly position: string;
 }
 
 /** The records of a stream as an async iterator: in order, each once, until the loop ends.

@@ -115,15 +115,19 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
     this.#held.delete(lease);
   }
 
-  expire(leaseMillis: number): void {
-    for (const { id, stream, group: name, seq } of this.deadlines.expire(leaseMillis)) {
-      this.deadlines.delete(id);
-      const groups = this.#byStream.get(stream);
-      for (const group of name === '' ? (groups?.values() ?? []) : [groups?.get(name)]) {
-        const record = group?.get(seq);
-        if (record?.isDelayed === true) group?.set({ ...record, isDelayed: false }, record);
-      }
+  /** The records below `firstSeq` were deleted: their delays end, to free the memory. */
+  trimmed(stream: string, firstSeq: number): void {
+    if (this.deadlines.size === 0) return;
+    const end = delayId({ stream, group: '' }, firstSeq);
+    for (;;) {
+      const [id] = this.deadlines.idsFrom(`${stream}\n`);
+      if (id === undefined || id >= end) return;
+      this.#endDelay(this.deadlines.get(id) as DelayRow);
     }
+  }
+
+  expire(leaseMillis: number): void {
+    for (const delay of this.deadlines.expire(leaseMillis)) this.#endDelay(delay);
   }
 
   freeze(): FrozenPart {
@@ -272,6 +276,15 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
     this.deadlines.set({ kind: 'delay', id, stream, group, seq, ttlMillis, endMillis: null });
   }
 
+  #endDelay({ id, stream, group: name, seq }: DelayRow): void {
+    this.deadlines.delete(id);
+    const groups = this.#byStream.get(stream);
+    for (const group of name === '' ? (groups?.values() ?? []) : [groups?.get(name)]) {
+      const record = group?.get(seq);
+      if (record?.isDelayed === true) group?.set({ ...record, isDelayed: false }, record);
+    }
+  }
+
   #create({ stream, group: name }: GroupName, nextSeq: number): Group {
     const group = new Group(stream, name, nextSeq);
     this.#byStream.set(stream, (this.#byStream.get(stream) ?? new Map()).set(name, group));
@@ -299,9 +312,10 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
   }
 }
 
-/** Names have no line breaks, so each delay has its own id. */
+/** Names have no line breaks, so each delay has its own id. The ids of a stream ascend by
+ * record. */
 function delayId({ stream, group }: GroupName, seq: number): string {
-  return `${stream}\n${group}\n${seq}`;
+  return `${stream}\n${String(seq).padStart(16, '0')}\n${group}`;
 }
 
 function noGroup({ stream, group }: GroupName): ErrorInfo {

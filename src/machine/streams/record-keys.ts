@@ -15,6 +15,9 @@ const seqCost = 12;
 /** The most keys that one trim visits: a few milliseconds of work. */
 const sweptAtOnceMax = 10_000;
 
+/** Each new record visits this many of the keys that trims have left. */
+const sweptPerRecord = 4;
+
 type Tree = InstanceType<typeof sortedBTree.default<string, number[]>>;
 
 /** See the head of the file. */
@@ -23,8 +26,9 @@ export class RecordKeys {
   /** Number of stored sequence numbers, and the estimated bytes of everything. */
   #count = 0;
   #bytes = 0;
-  /** The last key that a trim has visited. */
+  /** The last key that was visited, and how many more must be. */
   #swept = '';
+  #unswept = 0;
 
   /** @param of the index to copy; null: create an empty one */
   constructor(of: RecordKeys | null = null) {
@@ -33,6 +37,7 @@ export class RecordKeys {
     this.#count = of.#count;
     this.#bytes = of.#bytes;
     this.#swept = of.#swept;
+    this.#unswept = of.#unswept;
   }
 
   /** Estimated bytes in the heap, if the stream keeps this many records. */
@@ -47,6 +52,23 @@ export class RecordKeys {
     else seqs.push(seq);
     this.#count += 1;
     this.#bytes += seqCost + (seqs === undefined ? keyCost + key.length : 0);
+  }
+
+  /** Continues the removal of the records below `firstSeq`. Call it for each new record. */
+  sweep(firstSeq: number, keys = sweptPerRecord): void {
+    for (let left = Math.min(keys, this.#unswept); left > 0; left--) {
+      this.#unswept -= 1;
+      const key = this.#seqs.nextHigherKey(this.#swept) ?? (this.#seqs.minKey() as string);
+      this.#swept = key;
+      const seqs = this.#seqs.get(key) as number[];
+      const gone = countBelow(seqs, firstSeq);
+      // A copy pays off when at least half of the list is trimmed.
+      if (2 * gone < seqs.length) continue;
+      this.#count -= gone;
+      this.#bytes -= gone * seqCost + (gone === seqs.length ? keyCost + key.length : 0);
+      if (gone === seqs.length) this.#seqs.delete(key);
+      else this.#seqs.set(key, seqs.slice(gone));
+    }
   }
 
   /** The last kept record of a key; 0: there is none. */
@@ -67,18 +89,8 @@ export class RecordKeys {
   /** Removes some of the records below `firstSeq`. @param trimmed how many were just trimmed */
   trim(firstSeq: number, trimmed: number): void {
     // Twice as many keys as records, so that the removal keeps up with the trims.
-    for (let left = Math.min(2 * trimmed, this.#seqs.size, sweptAtOnceMax); left > 0; left--) {
-      const key = this.#seqs.nextHigherKey(this.#swept) ?? (this.#seqs.minKey() as string);
-      this.#swept = key;
-      const seqs = this.#seqs.get(key) as number[];
-      const gone = countBelow(seqs, firstSeq);
-      // A copy pays off when at least half of the list is trimmed.
-      if (2 * gone < seqs.length) continue;
-      this.#count -= gone;
-      this.#bytes -= gone * seqCost + (gone === seqs.length ? keyCost + key.length : 0);
-      if (gone === seqs.length) this.#seqs.delete(key);
-      else this.#seqs.set(key, seqs.slice(gone));
-    }
+    this.#unswept = Math.min(this.#unswept + 2 * trimmed, this.#seqs.size);
+    this.sweep(firstSeq, sweptAtOnceMax);
   }
 
   /** Yields the rows of the records in this range. */

@@ -123,6 +123,7 @@ export class Stream {
   setKey(seq: number, key: string): void {
     this.#keys ??= new RecordKeys();
     this.#keys.add(key, seq);
+    this.#keys.sweep(this.firstSeq);
   }
 
   /** The last kept record with this key; 0: there is none. */

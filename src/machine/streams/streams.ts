@@ -70,7 +70,10 @@ const streamCost = 1500;
 interface StreamParts {
   /** Returns why a claim does not hold; null: it holds. */
   readonly keys: { claimFault(claim: Claim): ErrorInfo | null };
-  readonly groups: { delay(stream: string, seq: number, delayMillis: number): void };
+  readonly groups: {
+    delay(stream: string, seq: number, delayMillis: number): void;
+    trimmed(stream: string, firstSeq: number): void;
+  };
 }
 
 /** The streams of a machine. Before you change a stream, get it from `own`. */
@@ -141,7 +144,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
       case 'openView':
         return stream.openView();
       case 'trim':
-        return stream.trim(change.beforeSeq, index);
+        return this.trim(stream.name, change.beforeSeq, index);
       case 'setRetention':
         stream.setRetention(change);
         if (change.ageMillisMax === null) this.#aging.delete(stream);
@@ -155,8 +158,10 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   /** Deletes the records below `beforeSeq`, if there are any. @param index the present entry */
   trim(name: string, beforeSeq: number, index: Index): void {
     const stream = this.find(name);
-    if (stream !== undefined && beforeSeq > stream.firstSeq)
-      this.own(stream).trim(beforeSeq, index);
+    if (stream === undefined || beforeSeq <= stream.firstSeq) return;
+    const own = this.own(stream);
+    own.trim(beforeSeq, index);
+    this.#parts.groups.trimmed(name, own.firstSeq);
   }
 
   /**
@@ -281,9 +286,14 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
 
   /** Executes the appends of one entry, which must have passed `appendsFault`. */
   appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[] {
+    const byStream = new Map<string, Uint8Array[]>();
+    for (const { stream, records } of appends) {
+      const all = byStream.get(stream) ?? [];
+      byStream.set(stream, all);
+      all.push(...records);
+    }
     const nextSeqs = new Map<string, number>();
-    for (const name of new Set(appends.map(({ stream }) => stream))) {
-      const records = appends.flatMap((append) => (append.stream === name ? append.records : []));
+    for (const [name, records] of byStream) {
       nextSeqs.set(name, this.#grow(meta, this.#toChange(name, this.find(name)), records));
     }
     return appends.map((append) => {
@@ -332,6 +342,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     this.#grown.add(stream.name);
     const firstSeq = stream.append(index, timeMillis, records.length, payloadBytes(records));
     assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
+    if (stream.lastTrim?.index === index) this.#parts.groups.trimmed(stream.name, stream.firstSeq);
     return firstSeq;
   }
 
@@ -344,7 +355,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     const fence = conditions?.fence ?? null;
     if (fence !== null) stream.raiseFence(fence);
     if (key === undefined && delayMillis === undefined) return;
-    for (let seq = first; seq < first + records.length; seq++) {
+    for (let seq = Math.max(first, stream.firstSeq); seq < first + records.length; seq++) {
       if (key !== undefined) stream.setKey(seq, key);
       if (delayMillis !== undefined) this.#parts.groups.delay(stream.name, seq, delayMillis);
     }

@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPlace } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
-import type { PrefixPosition, PrefixRecord } from '../../wire/client/client-messages.js';
+import type { PrefixPosition, NamedRecord } from '../../wire/client/client-messages.js';
 import type { Outcome, PrefixRead } from '../api.js';
 import type { RecordReader, StreamPlace } from './record-reader.js';
 
@@ -84,7 +84,7 @@ export class PrefixReader {
     const places = this.#taken.slice(0, limit);
     records.readPlaces(places, (outcome) => {
       if (!outcome.ok) return answer(outcome);
-      const read = outcome.value.map((record, at): PrefixRecord => {
+      const read = outcome.value.map((record, at): NamedRecord => {
         return { ...record, stream: (places[at] as StreamPlace).stream };
       });
       this.#taken = this.#taken.slice(read.length);

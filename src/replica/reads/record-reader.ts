@@ -15,7 +15,7 @@ import type { Entry } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { ReadRange, StreamRecord } from '../../wire/client/client-messages.js';
-import { type RecordContent, recordsIn } from '../../wire/log/command-codec.js';
+import { type RecordsOfCommand, recordsIn } from '../../wire/log/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
 
 /** The most records in one answer. */
@@ -186,16 +186,13 @@ function nextInterval(job: Job): { readonly first: number; readonly last: number
 /** Takes the next records that are in these entries, which have consecutive indexes. */
 function take(job: Job, entries: readonly Entry[]): void {
   const firstIndex = entries[0]?.index ?? 0;
-  let open: { entry: Entry; stream: string; at: (offset: number) => RecordContent } | undefined;
+  let open: { readonly entry: Entry; readonly find: RecordsOfCommand } | undefined;
   for (;;) {
     const place = job.places[job.records.length];
     const entry = place === undefined ? undefined : entries[place.index - firstIndex];
     if (place === undefined || entry === undefined) return;
-    const stream = job.streamAt(job.records.length);
-    if (open?.entry !== entry || open.stream !== stream) {
-      open = { entry, stream, at: recordsIn(entry.data, stream) };
-    }
-    const { data, key } = open.at(place.offset);
+    if (open?.entry !== entry) open = { entry, find: recordsIn(entry.data) };
+    const { data, key } = open.find(job.streamAt(job.records.length), place.offset);
     if (job.records.length > 0 && job.bytes + data.length > job.bytesMax) {
       job.isFull = true;
       return;

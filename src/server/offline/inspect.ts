@@ -139,7 +139,10 @@ function commandRow(data: Uint8Array): Record<string, unknown> {
 
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
-  if (!(value instanceof Uint8Array)) return value;
+  if (typeof value !== 'object' || value === null) return value;
+  if (!(value instanceof Uint8Array)) {
+    return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, plain(part)]));
+  }
   const text = Buffer.from(value).toString('utf8');
   if (Buffer.from(text, 'utf8').equals(value)) return text;
   return { base64: Buffer.from(value).toString('base64') };

@@ -56,7 +56,7 @@ import type {
   LeaseStatus,
   NamedStream,
   PrefixPosition,
-  PrefixRecord,
+  NamedRecord,
   ReadRange,
   StreamRecord,
   WatchRow,
@@ -234,7 +234,7 @@ const streamRecord: Format<StreamRecord> = {
   },
 };
 
-const prefixRecord: Format<PrefixRecord> = {
+const prefixRecord: Format<NamedRecord> = {
   write: (writer, each) => {
     streamRecord.write(writer, each);
     stream.write(writer, each.stream);

@@ -61,7 +61,7 @@ export interface StreamRecord {
 }
 
 /** A record with the name of its stream. */
-export interface PrefixRecord extends StreamRecord {
+export interface NamedRecord extends StreamRecord {
   readonly stream: string;
 }
 
@@ -437,7 +437,7 @@ export type ClientReply =
   | {
       readonly type: 'prefixRecords';
       readonly id: number;
-      readonly records: readonly PrefixRecord[];
+      readonly records: readonly NamedRecord[];
       /** For the next `PrefixPosition`. */
       readonly beganAt: number;
     }

@@ -76,27 +76,28 @@ export interface RecordContent {
   readonly key: string | undefined;
 }
 
-/**
- * Returns the records of one stream in an encoded command, by their offset from 0. The result
- * throws WireError for a record that does not exist.
- */
-export function recordsIn(bytes: Uint8Array, stream: string): (offset: number) => RecordContent {
+/** Returns record `offset` (from 0) of a stream. @throws WireError when it does not exist. */
+export type RecordsOfCommand = (stream: string, offset: number) => RecordContent;
+
+/** Finds the records in an encoded command. @throws WireError as `decodeCommand` does. */
+export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
   if (bytes[0] === appendCode) {
     const key = peekKey(bytes);
-    return (offset) => ({ data: peekRecord(bytes, offset), key });
+    return (_, offset) => ({ data: peekRecord(bytes, offset), key });
   }
   const command = decodeCommand(bytes);
   const write = command.op === 'writeOnce' ? command.write : command;
+  const byStream = new Map<string, RecordContent[]>();
   // All appends to one stream are in one branch, so all of them were executed.
-  const ops = write.op === 'txn' || write.op === 'append' ? leavesOf(write) : [];
-  const records = ops.flatMap((op) =>
-    op.op === 'append' && op.stream === stream
-      ? op.records.map((data) => ({ data, key: op.key }))
-      : [],
-  );
-  return (offset) => {
-    const found = records[offset];
-    if (found === undefined) throw new WireError(`no record ${offset} of ${records.length}`);
+  for (const op of write.op === 'txn' || write.op === 'append' ? leavesOf(write) : []) {
+    if (op.op !== 'append') continue;
+    const records = byStream.get(op.stream) ?? [];
+    byStream.set(op.stream, records);
+    for (const data of op.records) records.push({ data, key: op.key });
+  }
+  return (stream, offset) => {
+    const found = byStream.get(stream)?.[offset];
+    if (found === undefined) throw new WireError(`no record ${offset} of the stream`);
     return found;
   };
 }
