@@ -53,7 +53,8 @@ function errorOf(call: Call, given: readonly unknown[]): unknown {
 
 test('every method of a client is described, its arguments in their order', () => {
   const { prototype } = Client;
-  const others = ['constructor', 'address', 'clusterId', 'close', 'ask', 'write', 'begin'];
+  const internal = ['ask', 'write', 'begin', 'closeConsumers'];
+  const others = ['constructor', 'address', 'clusterId', 'close', ...internal];
   const methods: string[] = [];
   for (
     let each: object = prototype;
@@ -141,6 +142,7 @@ for (const [name, call] of calls) {
     const client = cluster.client();
     for (const [what, wrong] of Object.entries(neverRight)) {
       for (const [place, given] of places(call, wrong)) {
+        if (what === 'a function' && (place === 'handler' || place === 'onError')) continue;
         const error = await outcomeOf(() => method(client, name)(...given));
         assert.instance(error, QuorateError, `${place}: ${what}`);
         const { code, message } = error as QuorateError;

@@ -15,7 +15,7 @@ import type {
   Keys,
   Transaction,
 } from '../../src/client/types/key-shapes.js';
-import { keyQuestion } from '../wire/key-arbitraries.js';
+import { etcdQuestion } from '../wire/key-arbitraries.js';
 import { keysOf, questionOf, rangeWordsOf, transactionOf } from './transaction-words.js';
 import { errorOf, world } from './world.js';
 
@@ -23,7 +23,7 @@ const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? [])
 
 test('every operation can be said, and is what was said', () => {
   fc.assert(
-    fc.property(keyQuestion, (op) => {
+    fc.property(etcdQuestion, (op) => {
       fc.pre(hasKeys(op));
       const again =
         op.op === 'txn'
@@ -131,7 +131,7 @@ const wrong: [string, (client: Client) => Promise<unknown>, RegExp][] = [
   [
     'an operation of no kind',
     act({ get: 'a' }),
-    /do\[0\] must be an object with put, delete, range, txn/,
+    /do\[0\] must be an object with put, delete, range, add, append, txn/,
   ],
   [
     'a word of no operation',

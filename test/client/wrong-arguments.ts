@@ -31,6 +31,9 @@ const right: Readonly<Record<string, unknown>> = {
   leases: [1],
   name: 'n',
   text: 'voters=5',
+  amount: 1,
+  group: 'g',
+  handler: () => {},
   options: undefined,
 };
 

@@ -28,9 +28,9 @@ export const spaceMutants: readonly Mutant[] = [
   {
     name: 'one-branch-weighed-alone',
     traps: [],
-    file: 'src/machine/keys/key-format.ts',
-    from: 'op.success.every(writesNothing) && op.failure.every(writesNothing)',
-    to: 'op.success.every(writesNothing)',
+    file: 'src/machine/commands/key-commands.ts',
+    from: '[...op.success, ...op.failure].flatMap(leavesOf)',
+    to: 'op.success.flatMap(leavesOf)',
     killer: { file: 'machine/command-weight.test.ts', test: 'every command has its weight' },
     why: 'a transaction writes into a full state by its other branch',
   },

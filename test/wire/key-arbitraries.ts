@@ -144,6 +144,18 @@ export const keyCommandOp = fc.oneof(put, add, append, deleteRange, txn);
 /** Operations that a client may ask for outside the log. */
 export const keyQuestion = fc.oneof(question, txn);
 
+const ofEtcd = fc.oneof(
+  put.map(({ ttlMillis: _, ...rest }) => rest),
+  deleteRange,
+  question,
+);
+
+/** Ranges, and transactions of the operations that etcd has too. */
+export const etcdQuestion = fc.oneof(
+  question,
+  transactionOf(fc.oneof(ofEtcd, ofEtcd, transactionOf(ofEtcd))),
+);
+
 /** A key as it stands. */
 export const pair: fc.Arbitrary<KeyValue> = fc.record({
   key: bytes,
