@@ -17,9 +17,6 @@ import { SocketSink } from './socket-sink.js';
 
 const nothing = new Uint8Array(0);
 
-/** An incomplete frame that does not grow for this long ends the stream, milliseconds. */
-const partialMillisMax = 10_000;
-
 /** After this time, unanswered data is taken to need no answer, milliseconds. */
 const owingMillisMax = 10_000;
 
@@ -52,7 +49,6 @@ export class SocketClientStream implements ClientStream {
   readonly #writer: StreamWriter;
   readonly #liveness: Liveness;
   #reader: FrameReader | null = null;
-  #stuckMillis = 0;
   /** Time since data arrived to which nothing was sent in reply; null: there is none. */
   #owingMillis: number | null = null;
   #closingMillis = 0;
@@ -158,9 +154,7 @@ export class SocketClientStream implements ClientStream {
       return;
     }
     if (verdict === 'speak') this.#writer.signal(frameKind.alive, nothing);
-    if (this.#reader?.isPartial !== true) return;
-    this.#stuckMillis += elapsedMillis;
-    if (this.#stuckMillis >= partialMillisMax) this.#end('a frame did not end');
+    if (this.#reader?.tick(elapsedMillis) === false) this.#end('a frame did not end');
   }
 
   /** Keepalives are frequent while the other end waits: a busy server must not seem dead. */
@@ -179,7 +173,6 @@ export class SocketClientStream implements ClientStream {
       return;
     }
     this.#liveness.heard();
-    this.#stuckMillis = 0;
     const fault = this.#reader.read(bytes);
     if (fault !== null) this.#end(fault);
   }

@@ -24,15 +24,15 @@ import type { Channel, CloneNotice, Handshake, PeerId } from '../api/transport.j
 import {
   bulkChannels,
   type CompleteOptions,
+  channelFrameBytesMax,
   channelProtocols,
   channels,
   tickMillis,
   youngerChannels,
 } from '../api/transport-options.js';
 import { hear } from '../patches/fast-path.js';
-import { ChannelReader } from '../streams/channel-reader.js';
 import { type ChannelWriters, channelWriters } from '../streams/channel-writers.js';
-import { frameKind, frameOf } from '../streams/framing.js';
+import { FrameReader, frameKind, frameOf } from '../streams/framing.js';
 import { Liveness } from '../streams/liveness.js';
 import type { TurnFlusher } from '../streams/turn-flusher.js';
 import type { Claimant } from './clone-detector.js';
@@ -119,7 +119,7 @@ export class PeerConnection implements Claimant {
   readonly #options: CompleteOptions;
   readonly #clock: Clock;
   readonly #writers: ChannelWriters;
-  readonly #readers: ChannelReader[] = [];
+  readonly #readers = new Map<FrameReader, Channel>();
   /** Inbound streams whose bytes wait inside libp2p until the connection is up. */
   #waiting: {
     readonly channel: Channel;
@@ -303,9 +303,8 @@ export class PeerConnection implements Claimant {
       this.#liveness.silentMillis >= silenceMillisMax ||
       this.#bulkLiveness.silentMillis >= bulkPatience * silenceMillisMax;
     if (isSilent && this.isUp) return this.end(`nothing was heard for ${silenceMillisMax} ms`);
-    for (const reader of this.#readers) {
-      const fault = reader.tick(elapsedMillis);
-      if (fault !== null) return this.end(fault);
+    for (const [reader, channel] of this.#readers) {
+      if (!reader.tick(elapsedMillis)) return this.end(`a frame on ${channel} did not end`);
     }
   }
 
@@ -422,7 +421,7 @@ export class PeerConnection implements Claimant {
   }
 
   #attach(channel: Channel, stream: Stream, connection: Connection): void {
-    const reader = new ChannelReader(channel, {
+    const reader = new FrameReader(channelFrameBytesMax[channel], {
       frames: (frames) => {
         if (this.isUp && this.#isOurs(connection)) this.#events.frames(this, channel, frames);
         else this.end(`a frame on ${channel} before the handshake`);
@@ -432,12 +431,12 @@ export class PeerConnection implements Claimant {
         else this.#onSignal(channel, kind, payload);
       },
     });
-    this.#readers.push(reader);
+    this.#readers.set(reader, channel);
     hear(stream, (data) => {
       if (this.#ended) return;
       this.#livenessOf(channel).heard();
       const fault = reader.read(data);
-      if (fault !== null) this.end(fault);
+      if (fault !== null) this.end(`${channel}: ${fault}`);
     });
   }
 

@@ -48,6 +48,9 @@ const frameKindMax = frameKind.bulk;
 /** Up to this size, memory for a payload that spans chunks is allocated at once, bytes. */
 const eagerBytesMax = 64 * 1024;
 
+/** An incomplete frame that does not grow for this long ends the stream, milliseconds. */
+const partialMillisMax = 10_000;
+
 /** Receives the frames of a `FrameReader`, in the order of the stream. */
 export interface FrameSink {
   /** Data frames of one chunk. */
@@ -90,6 +93,8 @@ export class FrameReader {
   #bodyLength = 0;
   /** Data frames of the current chunk; null: none yet. */
   #batch: Uint8Array[] | null = null;
+  /** How long the incomplete frame has not grown, milliseconds. */
+  #stuckMillis = 0;
 
   /** @param frameBytesMax longest payload accepted, bytes. */
   constructor(frameBytesMax: number, sink: FrameSink) {
@@ -102,11 +107,18 @@ export class FrameReader {
     return this.#headerCount > 0 || this.#body !== null;
   }
 
+  /** Called at each tick of the transport. @returns false: a frame has begun and does not end. */
+  tick(elapsedMillis: number): boolean {
+    if (this.isPartial) this.#stuckMillis += elapsedMillis;
+    return this.#stuckMillis < partialMillisMax;
+  }
+
   /**
    * Reads the next bytes. The frames are views of them, so do not reuse their memory.
    * @returns null, or the error in one line; then the stream cannot be used any more.
    */
   read(chunk: Uint8Array | Uint8ArrayList): string | null {
+    this.#stuckMillis = 0;
     let fault: string | null = null;
     if (chunk instanceof Uint8Array) {
       fault = this.#readBuffer(chunk);
