@@ -7,9 +7,12 @@ import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FrameReader, frameKind } from '../../src/transport/streams/framing.js';
-import { QueueUsage } from '../../src/transport/streams/queue-usage.js';
-import { type QueueRules, StreamWriter } from '../../src/transport/streams/stream-writer.js';
-import { TurnFlusher } from '../../src/transport/streams/turn-flusher.js';
+import { QueueUsage } from '../../src/transport/streams/send-queues.js';
+import {
+  type QueueRules,
+  StreamWriter,
+  TurnFlusher,
+} from '../../src/transport/streams/stream-writer.js';
 import { bytes, realClock, text } from './transport-world.js';
 
 const test = suite('stream writer');

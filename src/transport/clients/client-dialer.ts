@@ -13,7 +13,7 @@ import { asDialError, tlsFault } from '../api/dial-fault.js';
 import type { ClientDialer, ClientStream } from '../api/transport.js';
 import { tickMillis } from '../api/transport-options.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
-import { TurnFlusher } from '../streams/turn-flusher.js';
+import { TurnFlusher } from '../streams/stream-writer.js';
 import { clientProtocol, clientTls, offerOf } from './client-encryption.js';
 import { SocketClientStream } from './client-stream.js';
 

@@ -3,7 +3,9 @@
  * queue, and keepalives.
  */
 
+import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import type { Uint8ArrayList } from 'uint8arraylist';
 import { frameBytesMax } from '../../base/limits.js';
 import { isOnThisHost, plainHost } from '../addresses/socket-path.js';
 import { dialFault } from '../api/dial-fault.js';
@@ -11,9 +13,7 @@ import type { ClientStream } from '../api/transport.js';
 import { clientSpeakMillis, tickMillis } from '../api/transport-options.js';
 import { FrameReader, frameKind } from '../streams/framing.js';
 import { Liveness } from '../streams/liveness.js';
-import { StreamWriter } from '../streams/stream-writer.js';
-import type { TurnFlusher } from '../streams/turn-flusher.js';
-import { SocketSink } from './socket-sink.js';
+import { type Sink, StreamWriter, type TurnFlusher } from '../streams/stream-writer.js';
 
 const nothing = new Uint8Array(0);
 
@@ -199,5 +199,44 @@ export class SocketClientStream implements ClientStream {
       this.#init.ended(this);
       this.#onClose?.(reason);
     });
+  }
+}
+
+/**
+ * Lets `StreamWriter` write to a socket: it has the few methods of libp2p's streams that the writer
+ * uses.
+ */
+class SocketSink implements Sink {
+  readonly #socket: Socket;
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+  }
+
+  get writableNeedsDrain(): boolean {
+    return this.#socket.writableNeedDrain;
+  }
+
+  get writeBufferLength(): number {
+    return this.#socket.writableLength;
+  }
+
+  /** False: send nothing more until `drain`. @throws Error if the socket is closed. */
+  send(data: Uint8Array | Uint8ArrayList): boolean {
+    const socket = this.#socket;
+    if (!socket.writable) throw new Error('the connection is closed');
+    if (data instanceof Uint8Array) return socket.write(data);
+    socket.cork();
+    for (const part of data) socket.write(part);
+    socket.uncork();
+    return !socket.writableNeedDrain;
+  }
+
+  addEventListener(_drain: 'drain', listener: () => void): void {
+    this.#socket.on('drain', listener);
+  }
+
+  removeEventListener(_drain: 'drain', listener: () => void): void {
+    this.#socket.off('drain', listener);
   }
 }

@@ -8,8 +8,8 @@ import type { Usage } from '../../base/usage.js';
 import { remoteAddressOf } from '../addresses/socket-path.js';
 import type { ClientStream } from '../api/transport.js';
 import type { CompleteOptions } from '../api/transport-options.js';
-import { QueueUsage } from '../streams/queue-usage.js';
-import type { TurnFlusher } from '../streams/turn-flusher.js';
+import { QueueUsage } from '../streams/send-queues.js';
+import type { TurnFlusher } from '../streams/stream-writer.js';
 import { SocketClientStream } from './client-stream.js';
 
 /** What client streams need of the transport. */

@@ -31,10 +31,10 @@ import {
   youngerChannels,
 } from '../api/transport-options.js';
 import { hear } from '../patches/fast-path.js';
-import { type ChannelWriters, channelWriters } from '../streams/channel-writers.js';
 import { FrameReader, frameKind, frameOf } from '../streams/framing.js';
 import { Liveness } from '../streams/liveness.js';
-import type { TurnFlusher } from '../streams/turn-flusher.js';
+import { type ChannelWriters, channelWriters } from '../streams/send-queues.js';
+import type { TurnFlusher } from '../streams/stream-writer.js';
 import type { Claimant } from './clone-detector.js';
 import { RoundTrip } from './round-trip.js';
 import {

@@ -10,8 +10,8 @@
 
 import { Uint8ArrayList } from 'uint8arraylist';
 import { assert } from '../../base/assert.js';
+import type { Clock } from '../../base/clock.js';
 import { frameHeaderBytes, frameKind, writeFrameHeader } from './framing.js';
-import type { Flushable, TurnFlusher } from './turn-flusher.js';
 
 /** Most bytes in one write to the stream. A larger frame is written alone. */
 const writeBytesMax = 256 * 1024;
@@ -22,7 +22,7 @@ const turnBytesMax = 1024 * 1024;
 /** Larger frames are not copied into a common buffer: the copy would cost more than a buffer. */
 const copyBytesMax = 4 * 1024;
 
-/** Where a writer writes: a stream of libp2p, or a socket (socket-sink.ts). */
+/** Where a writer writes: a stream of libp2p, or a socket (client-stream.ts). */
 export interface Sink {
   readonly writableNeedsDrain: boolean;
   readonly writeBufferLength: number;
@@ -53,7 +53,7 @@ export interface WriterEvents {
 }
 
 /** See the head of the file. */
-export class StreamWriter implements Flushable {
+export class StreamWriter {
   readonly #rules: QueueRules;
   readonly #flusher: TurnFlusher;
   readonly #events: WriterEvents;
@@ -275,5 +275,53 @@ export class StreamWriter implements Flushable {
     this.#blocked = false;
     if (this.#head < this.#frames.length) this.flush();
     else this.#afterSent();
+  };
+}
+
+/** A flush this soon after another waits for the end of the turn, milliseconds: slightly less than
+ * the shortest round trip, so that a request and its answer never wait. */
+const gatherMillis = 0.05;
+
+/**
+ * Decides when queued frames are written. A single message is written at once, in a microtask, so
+ * that all messages of one callback go together. If the last flush was only a moment ago, the
+ * process is busy. Then messages wait for the end of this turn of the event loop, and are written
+ * together. All streams of a transport share one flusher.
+ *
+ * Measured (256 bytes, two processes on two cores in shared use): a round trip takes about 75 µs if
+ * everything is written at once, and about 98 µs if everything waits for the end of the turn. This
+ * rule keeps the 75 µs. Its cost in throughput of single frames was not measured.
+ */
+export class TurnFlusher {
+  readonly #clock: Clock;
+  #pending: StreamWriter[] = [];
+  #armed = false;
+  #flushedAtMillis = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Requests one call of `flush`, soon. Do not call this again before it. */
+  schedule(writer: StreamWriter): void {
+    this.#pending.push(writer);
+    if (this.#armed) return;
+    this.#armed = true;
+    const isBusy = this.#clock.monotonicMillis() - this.#flushedAtMillis < gatherMillis;
+    if (isBusy) this.#clock.afterTurn(this.#run);
+    else queueMicrotask(this.#run);
+  }
+
+  /** The same, but not before the end of this turn: for data beyond the limit of one turn. */
+  scheduleLater(writer: StreamWriter): void {
+    this.#clock.afterTurn(() => this.schedule(writer));
+  }
+
+  readonly #run = (): void => {
+    this.#armed = false;
+    const pending = this.#pending;
+    this.#pending = [];
+    for (const writer of pending) writer.flush();
+    this.#flushedAtMillis = this.#clock.monotonicMillis();
   };
 }
