@@ -58,7 +58,7 @@ import { TurnFlusher } from '../streams/stream-writer.js';
 import { Dialler } from './dialler.js';
 import { OwnRun } from './own-run.js';
 import { PeerConnection, type PeerConnectionEvents } from './peer-connection.js';
-import { PeerLinks } from './peer-links.js';
+import { PeerLinks } from './peer-link.js';
 import { Probes } from './probes.js';
 
 /** Dependencies of the transport besides the network. */
@@ -251,7 +251,7 @@ class LibP2pTransport implements MeasuredTransport {
   }
 
   send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean {
-    const isTaken = this.#links.find(peer)?.send(channel, frames) ?? false;
+    const isTaken = this.#links.find(peer)?.current?.send(channel, frames) ?? false;
     if (isTaken && channel === 'gossip') this.#gossipCount.add(frames);
     return isTaken;
   }

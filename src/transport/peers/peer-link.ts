@@ -8,7 +8,8 @@
  * between.
  */
 
-import type { Channel, PeerId } from '../api/transport.js';
+import type { Log } from '../../base/log.js';
+import type { PeerId } from '../api/transport.js';
 import { CloneDetector } from './clone-detector.js';
 import type { PeerConnection } from './peer-connection.js';
 
@@ -17,24 +18,22 @@ import type { PeerConnection } from './peer-connection.js';
 const retireMillis = 1000;
 const retireRoundTrips = 10;
 
-/** What a link reports to its owner. */
-export interface PeerLinkEvents {
-  linkUp(peer: PeerId): void;
-  linkDown(peer: PeerId): void;
-  /** Another run of the peer sent a handshake: the admitted one is asked whether it is alive. */
-  secondRun(): void;
-  /** Two processes use the peer's data folder. */
-  cloned(reason: string): void;
+/** What the links need of the transport. */
+export interface PeerLinksDeps {
+  readonly self: PeerId;
+  readonly log: Log;
+  /** A link that neither side keeps is closed after this, milliseconds. */
+  readonly unkeptMillisMax: number;
+  readonly linkUp: (peer: PeerId) => void;
+  readonly linkDown: (peer: PeerId) => void;
+  readonly forgotten: (peer: PeerId) => void;
 }
 
-/** See the head of the file. */
-export class PeerLink {
+class PeerLink {
   readonly peer: PeerId;
   /** Decides which run of the peer is admitted. */
   readonly clones: CloneDetector;
-  readonly #self: PeerId;
-  readonly #events: PeerLinkEvents;
-  readonly #unkeptMillisMax: number;
+  readonly #deps: PeerLinksDeps;
   /** In the order in which they were opened here. */
   #connections: PeerConnection[] = [];
   #current: PeerConnection | null = null;
@@ -44,14 +43,12 @@ export class PeerLink {
   #unkeptMillis = 0;
   #reported = false;
 
-  constructor(peer: PeerId, self: PeerId, unkeptMillisMax: number, events: PeerLinkEvents) {
+  constructor(peer: PeerId, deps: PeerLinksDeps) {
     this.peer = peer;
-    this.#self = self;
-    this.#unkeptMillisMax = unkeptMillisMax;
-    this.#events = events;
+    this.#deps = deps;
     this.clones = new CloneDetector({
-      asked: () => events.secondRun(),
-      proved: (reason) => events.cloned(reason),
+      asked: () => deps.log.debug({ peer }, 'a second process uses the same key'),
+      proved: (reason) => deps.log.error({ peer, reason }, 'a copy of a data folder is in use'),
     });
   }
 
@@ -92,7 +89,7 @@ export class PeerLink {
     this.choose();
     if (this.#reported) return;
     this.#reported = true;
-    this.#events.linkUp(this.peer);
+    this.#deps.linkUp(this.peer);
   }
 
   /** A connection has ended. */
@@ -102,7 +99,7 @@ export class PeerLink {
     this.choose();
     if (this.#reported && !this.#connections.some((other) => other.isUp)) {
       this.#reported = false;
-      this.#events.linkDown(this.peer);
+      this.#deps.linkDown(this.peer);
     }
     // After `linkDown`: the owner must see the end of one run before the start of the next.
     this.clones.ended(connection);
@@ -125,10 +122,6 @@ export class PeerLink {
     }
   }
 
-  send(channel: Channel, frames: readonly Uint8Array[]): boolean {
-    return this.#current?.send(channel, frames) ?? false;
-  }
-
   /** Called at each tick of the transport. */
   tick(elapsedMillis: number): void {
     for (const connection of [...this.#connections]) connection.tick(elapsedMillis);
@@ -145,7 +138,7 @@ export class PeerLink {
       return;
     }
     this.#unkeptMillis += elapsedMillis;
-    if (this.#unkeptMillis < this.#unkeptMillisMax) return;
+    if (this.#unkeptMillis < this.#deps.unkeptMillisMax) return;
     for (const connection of this.#connections) connection.close('neither side keeps the link');
   }
 
@@ -155,7 +148,49 @@ export class PeerLink {
     if (older.remoteHandshake?.incarnation !== newer.remoteHandshake?.incarnation) return newer;
     if (older.isSilent && !newer.isSilent) return newer;
     if (older.origin.dialledByUs === newer.origin.dialledByUs) return newer;
-    const lowerDials = this.#self < this.peer;
+    const lowerDials = this.#deps.self < this.peer;
     return older.origin.dialledByUs === lowerDials ? older : newer;
+  }
+}
+
+/**
+ * The links of a server, by peer. A link is created on first use, and removed when it has no state
+ * left.
+ */
+export class PeerLinks {
+  readonly #deps: PeerLinksDeps;
+  readonly #links = new Map<PeerId, PeerLink>();
+
+  constructor(deps: PeerLinksDeps) {
+    this.#deps = deps;
+  }
+
+  /** The link to a peer, if there is one. */
+  find(peer: PeerId): PeerLink | undefined {
+    return this.#links.get(peer);
+  }
+
+  /** The link to a peer, created if needed. */
+  of(peer: PeerId): PeerLink {
+    const known = this.#links.get(peer);
+    if (known !== undefined) return known;
+    const link = new PeerLink(peer, this.#deps);
+    this.#links.set(peer, link);
+    return link;
+  }
+
+  /** Removes the link to a peer if it has no state left. */
+  tidy(peer: PeerId): void {
+    if (this.#links.get(peer)?.isForgettable !== true) return;
+    this.#links.delete(peer);
+    this.#deps.forgotten(peer);
+  }
+
+  /** Called at each tick of the transport. */
+  tick(elapsedMillis: number): void {
+    for (const [peer, link] of [...this.#links]) {
+      link.tick(elapsedMillis);
+      this.tidy(peer);
+    }
   }
 }
