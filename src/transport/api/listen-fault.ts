@@ -9,28 +9,14 @@ import { portOf } from '../../wire/bytes/addresses.js';
 export function listenFault(error: unknown, host: string, port: number): QuorateError {
   const text = error instanceof Error ? error.message : String(error);
   const where = `${host.includes(':') ? `[${host}]` : host}:${port}`;
-  if (text.includes('EADDRINUSE')) {
-    return new QuorateError(
-      'BAD_REQUEST',
-      `cannot listen on ${where}: port ${port} is in use; stop the other program or choose ` +
-        `another port`,
-    );
-  }
-  if (text.includes('EACCES')) {
-    return new QuorateError(
-      'BAD_REQUEST',
-      `cannot listen on ${where}: port ${port} needs privileges; choose a port above 1023`,
-    );
-  }
-  if (text.includes('EADDRNOTAVAIL')) {
-    return new QuorateError(
-      'BAD_REQUEST',
-      `cannot listen on ${where}: this machine has no such address; choose one of its own, ` +
-        `or 0.0.0.0`,
-    );
-  }
+  const known = Object.entries({
+    EADDRINUSE: `port ${port} is in use; stop the other program or choose another port`,
+    EACCES: `port ${port} needs privileges; choose a port above 1023`,
+    EADDRNOTAVAIL: 'this machine has no such address; choose one of its own, or 0.0.0.0',
+  }).find(([code]) => text.includes(code));
   const line = text.split('\n').find((part) => part.includes('listen ')) ?? text.split('\n')[0];
-  return new QuorateError('BAD_REQUEST', `cannot listen on ${where}: ${(line ?? '').trim()}`);
+  const why = known?.[1] ?? (line ?? '').trim();
+  return new QuorateError('BAD_REQUEST', `cannot listen on ${where}: ${why}`);
 }
 
 /** A warning that other machines cannot reach this server. @param address where it listens
