@@ -9,7 +9,7 @@
 import { assert } from '../base/assert.js';
 import type { ErrorCode } from '../base/errors.js';
 import { Rng } from '../base/rng.js';
-import { isVoter } from './configuration/conf-change.js';
+import { isVoter } from './configuration/quorum.js';
 import type { Effect, Role } from './effects.js';
 import type { Message } from './messages.js';
 import type { RaftOptions } from './options.js';

@@ -6,6 +6,7 @@
 
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import { majority } from '../raft/configuration/quorum.js';
 import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 
@@ -157,8 +158,7 @@ export function whyNoLeader(
 /** How many more voters of a set are needed for a majority. */
 function lacking(set: readonly MemberId[], gone: ReadonlySet<MemberId>): number {
   if (set.length === 0) return 0;
-  const needed = Math.floor(set.length / 2) + 1;
-  return Math.max(0, needed - set.filter((id) => !gone.has(id)).length);
+  return Math.max(0, majority(set.length) - set.filter((id) => !gone.has(id)).length);
 }
 
 /** Describes `count` of these names in words. */

@@ -8,11 +8,10 @@ import * as assert from 'uvu/assert';
 import {
   configurationFaults,
   enterJoint,
-  isJoint,
-  isVoter,
   leaveJoint,
   planChange,
 } from '../../src/raft/configuration/conf-change.js';
+import { isJoint, isVoter } from '../../src/raft/configuration/quorum.js';
 import type { Configuration, MemberChange, MemberId } from '../../src/raft/types.js';
 import { configurationOf } from './lone-core.js';
 

@@ -12,7 +12,8 @@ import type { Leading } from '../replication/leading.js';
 import { appendAsLeader, broadcast } from '../replication/replication.js';
 import type { CoreState } from '../state.js';
 import type { MemberChange, MemberId } from '../types.js';
-import { isJoint, planChange } from './conf-change.js';
+import { planChange } from './conf-change.js';
+import { isJoint } from './quorum.js';
 
 /** Handles a request to change the membership. */
 export function onChange(state: CoreState, request: Extract<Input, { type: 'change' }>): void {

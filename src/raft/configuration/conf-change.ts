@@ -8,6 +8,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { Configuration, MemberChange, MemberId, MemberInfo } from '../types.js';
+import { isVoter } from './quorum.js';
 
 /** The result of checking a change: the configuration to append, or one line saying why not. */
 export type PlannedChange =
@@ -19,16 +20,6 @@ interface Wanted {
   readonly voters: Set<MemberId>;
   readonly learners: Set<MemberId>;
   newLearner: MemberInfo | null;
-}
-
-/** True in the joint phase, in which two majorities decide. */
-export function isJoint(configuration: Configuration): boolean {
-  return configuration.votersOutgoing.length > 0;
-}
-
-/** True when `id` votes in either half. */
-export function isVoter(configuration: Configuration, id: MemberId): boolean {
-  return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id);
 }
 
 function sortedIds(ids: Iterable<MemberId>): MemberId[] {

@@ -19,6 +19,16 @@ export type VoteResult = 'won' | 'lost' | 'pending';
 // Used only within one call of `halfIndex`: saves an array for every append reply.
 const sorted: number[] = [];
 
+/** True in the joint phase, in which two majorities decide. */
+export function isJoint(configuration: Configuration): boolean {
+  return configuration.votersOutgoing.length > 0;
+}
+
+/** True when `id` votes in either half. */
+export function isVoter(configuration: Configuration, id: MemberId): boolean {
+  return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id);
+}
+
 /** The smallest majority of `voters` members. */
 export function majority(voters: number): number {
   return Math.floor(voters / 2) + 1;

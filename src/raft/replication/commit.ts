@@ -6,8 +6,8 @@
  * it.
  */
 
-import { isJoint, leaveJoint } from '../configuration/conf-change.js';
-import { quorumIndex } from '../configuration/quorum.js';
+import { leaveJoint } from '../configuration/conf-change.js';
+import { isJoint, quorumIndex } from '../configuration/quorum.js';
 import { becomeFollower, ownEntry } from '../election/roles.js';
 import { startRound } from '../reads/reads.js';
 import type { CoreState } from '../state.js';
