@@ -400,8 +400,7 @@ export class Member {
       applyUpTo: (index) => this.#applier.applyUpTo(index),
       answerRead: (ref, index) => this.reads.answered(ref, index),
       accepted: (ref, index, term) => {
-        this.requests.accepted(ref, index, term);
-        this.membership.accepted(ref, index);
+        if (!this.requests.accepted(ref, index, term)) this.membership.accepted(ref, index);
       },
       refused: (request) => this.#refused(request),
       configured: (index, configuration) => {
@@ -453,7 +452,7 @@ export class Member {
       applied: (entry: Entry, reply: Reply | null) => {
         this.requests.applied(entry, reply);
         this.leaseManager.applied(entry, reply);
-        this.snapshots.applied(entry);
+        this.snapshots.snapshotter.applied(entry);
         if (reply?.kind === 'stateChecked') this.states.checkAsked();
         if (entry.configuration === null) return;
         this.membership.configurationApplied(entry.index, entry.configuration);
@@ -463,7 +462,7 @@ export class Member {
         this.#driver.applied(index);
         this.reads.applied(index);
         this.requests.appliedUpTo(index);
-        this.snapshots.sliceEnded();
+        this.snapshots.snapshotter.sliceEnded();
         listener.applied(index);
       },
       fatal: (reason) => listener.fatal(reason),
@@ -560,12 +559,6 @@ const installing: ErrorInfo = {
   retryAfterMillis: 200,
 };
 
-interface NoteDeps {
-  readonly log: Log;
-  readonly peers: Pick<Peers, 'member'>;
-  readonly listener: { campaigned(): void };
-}
-
 /** Events logged at debug level: intermediate steps, and what every failover causes. */
 const routine: ReadonlySet<string> = new Set([
   'campaign',
@@ -576,7 +569,7 @@ const routine: ReadonlySet<string> = new Set([
 ]);
 
 /** Logs an event of the core, with the name of the member concerned. */
-function logNote(note: CoreNote, { log, peers, listener }: NoteDeps): void {
+function logNote(note: CoreNote, { log, peers, listener }: MemberDeps): void {
   const fields = named(note.fields, peers);
   if (note.event === 'campaign') listener.campaigned();
   if (routine.has(note.event)) log.debug(fields, note.event);

@@ -15,8 +15,7 @@ import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import type { Usage } from '../../base/usage.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { Entry, Index, MemberId, Term } from '../../raft/types.js';
-import { noMember } from '../../raft/types.js';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
@@ -199,11 +198,13 @@ export class Requests {
 
   // ---- events from the core ----
 
-  accepted(ref: number, index: Index, term: Term): void {
+  /** The core put a proposal into the log. @returns false: it is none of these requests. */
+  accepted(ref: number, index: Index, term: Term): boolean {
     const request = this.#proposed.get(ref);
-    if (request === undefined) return;
+    if (request === undefined) return false;
     this.#proposed.delete(ref);
     this.#inLog.set(index, { term, answer: request.answer });
+    return true;
   }
 
   /** The core rejected a proposal. It is not in the log, so it may be sent to another leader. */

@@ -10,7 +10,9 @@ import type { LocalReadsDeps } from './local-reads.js';
 
 /** The notifications of one server. */
 export class ChangeNotifier implements Pick<ReplicaApi, 'onAppended' | 'watches'> {
-  readonly #streams = new AppendListeners();
+  /** The listeners of each stream, and its `nextSeq` when they were last called. */
+  readonly #listeners = new Map<string, Set<() => void>>();
+  readonly #reportedNextSeq = new Map<string, number>();
   readonly #keys: KeyWatches;
   /** Null: this server is in no cluster yet. */
   #machine: Machine | null = null;
@@ -27,34 +29,6 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'onAppended' | 'watches'
   }
 
   onAppended(stream: string, changed: () => void): () => void {
-    return this.#streams.add(stream, changed);
-  }
-
-  watches(listener: WatchListener): ClientWatches {
-    return this.#keys.of(listener);
-  }
-
-  /** A slice of entries was applied. */
-  applied(): void {
-    this.#streams.applied((stream) => this.#machine?.stream(stream)?.nextSeq ?? 1);
-    this.#keys.applied();
-  }
-
-  /** Replaces the machine, after a snapshot was installed. */
-  renewed(machine: Machine): void {
-    this.#machine = machine;
-    this.#keys.renewed();
-  }
-}
-
-/** Calls the listeners of a stream that has grown, once per slice of applied entries. */
-class AppendListeners {
-  readonly #listeners = new Map<string, Set<() => void>>();
-  /** The `nextSeq` of each stream when its listeners were last called. */
-  readonly #reportedNextSeq = new Map<string, number>();
-
-  /** Calls `changed` whenever the stream has grown. @returns a function that ends this. */
-  add(stream: string, changed: () => void): () => void {
     const listeners = this.#listeners.get(stream) ?? new Set();
     this.#listeners.set(stream, listeners);
     listeners.add(changed);
@@ -66,13 +40,24 @@ class AppendListeners {
     };
   }
 
-  /** A slice of entries was applied. @param nextSeqOf the present `nextSeq` of a stream */
-  applied(nextSeqOf: (stream: string) => number): void {
+  watches(listener: WatchListener): ClientWatches {
+    return this.#keys.of(listener);
+  }
+
+  /** A slice of entries was applied. */
+  applied(): void {
     for (const [stream, listeners] of this.#listeners) {
-      const nextSeq = nextSeqOf(stream);
+      const nextSeq = this.#machine?.stream(stream)?.nextSeq ?? 1;
       if (this.#reportedNextSeq.get(stream) === nextSeq) continue;
       this.#reportedNextSeq.set(stream, nextSeq);
       for (const changed of [...listeners]) changed();
     }
+    this.#keys.applied();
+  }
+
+  /** Replaces the machine, after a snapshot was installed. */
+  renewed(machine: Machine): void {
+    this.#machine = machine;
+    this.#keys.renewed();
   }
 }

@@ -8,7 +8,7 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
-import type { Entry, Index, LogBase, MemberId, Membership } from '../../raft/types.js';
+import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore, Scrub } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
@@ -62,6 +62,8 @@ export interface MemberSnapshotsDeps extends SnapshotSendersDeps {
 }
 
 export class MemberSnapshots {
+  /** Writes snapshots. It must learn of each applied entry. */
+  readonly snapshotter: Snapshotter;
   /** Snapshots that this server sends while it leads. */
   readonly snapshotSenders: SnapshotSenders;
   /** Backups that clients take. */
@@ -71,7 +73,6 @@ export class MemberSnapshots {
   /** Reports damage in the files of snapshots and of the log. */
   readonly scrub: ScrubReport;
   readonly #deps: MemberSnapshotsDeps;
-  readonly #snapshotter: Snapshotter;
   readonly #compactor: Compactor | null;
   readonly #damagedLeader: DamagedLeader;
   #isStopped = false;
@@ -96,15 +97,15 @@ export class MemberSnapshots {
       ...deps,
       damageMet,
     });
-    this.#snapshotter = new Snapshotter(options.snapshotEntries, {
+    this.snapshotter = new Snapshotter(options.snapshotEntries, {
       ...deps,
       clusterId: place.clusterId,
       store,
       snapshotBytes: options.snapshotBytes,
       hasSpace: () => hasSpace() && !this.#isReplaced,
     });
-    this.backups = new Backups({ ...deps, hasSpace, snapshotter: this.#snapshotter });
-    const wantSnapshot = (): void => this.#snapshotter.want(() => {});
+    this.backups = new Backups({ ...deps, hasSpace, snapshotter: this.snapshotter });
+    const wantSnapshot = (): void => this.snapshotter.want(() => {});
     const validateSnapshot = (): void => store.validateNewest();
     this.scrub = new ScrubReport({ ...deps, wantSnapshot, validateSnapshot });
     this.scrub.start();
@@ -127,17 +128,8 @@ export class MemberSnapshots {
     });
   }
 
-  /** An entry was applied. */
-  applied(entry: Entry): void {
-    this.#snapshotter.applied(entry);
-  }
-
-  sliceEnded(): void {
-    this.#snapshotter.sliceEnded();
-  }
-
   ticked(): void {
-    this.#snapshotter.ticked();
+    this.snapshotter.ticked();
     this.#compactor?.ticked();
     this.snapshotSenders.ticked();
     this.backups.ticked();
@@ -168,7 +160,7 @@ export class MemberSnapshots {
 
   /** Stops writing snapshots, maybe after a last one. No entry may be applied any more. */
   close(done: () => void): void {
-    this.#snapshotter.stop(done);
+    this.snapshotter.stop(done);
   }
 
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else

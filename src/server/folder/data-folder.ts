@@ -14,7 +14,7 @@
  */
 
 import * as fs from 'node:fs';
-import { crc32 } from 'node:zlib';
+import { crc32 as checksum } from 'node:zlib';
 import { assert } from '../../base/assert.js';
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import type { Clock } from '../../base/clock.js';
@@ -24,7 +24,7 @@ import type { LogBase, Membership } from '../../raft/types.js';
 import type { DataFolder, OpenedLog } from '../../replica/data-folder.js';
 import type { BootstrapStore } from '../../replica/join/bootstrap-runner.js';
 import type { CheckedFolder } from '../../storage/disk/checked-file.js';
-import type { Checksum, DiskError, Done } from '../../storage/disk/disk.js';
+import type { DiskError, Done } from '../../storage/disk/disk.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import {
   type Identity,
@@ -52,8 +52,6 @@ import { PreparedLog, removePrepared } from './prepared-log.js';
 import { refuseRanTwice } from './ran-twice.js';
 import { segmentBytesFor } from './segment-bytes.js';
 import { newHash, removeSnapshots, withoutSnapshots, withSnapshots } from './snapshots.js';
-
-const checksum: Checksum = (bytes, seed) => crc32(bytes, seed);
 
 /** The folder and its expected owner. */
 export interface FolderOptions {
