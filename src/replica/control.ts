@@ -20,7 +20,7 @@ import { decodeControl, encodeControl } from '../wire/peer/peer-codec.js';
 import type { BootstrapMessage, ControlMessage } from '../wire/peer/peer-messages.js';
 import type { Outcome } from './api.js';
 import type { Refs } from './consensus/driver.js';
-import type { Member } from './member.js';
+import { type Member, stopping } from './member.js';
 import { leadsNow } from './membership/membership-runner.js';
 import type { Peers } from './peers.js';
 
@@ -91,7 +91,7 @@ export class Control {
 
   stop(): void {
     this.#stopped = true;
-    this.#endAll(() => true, { code: 'STOPPING', message: 'the server is stopping' });
+    this.#endAll(() => true, stopping);
   }
 
   // ---- the transport's events ----
@@ -328,10 +328,8 @@ export class Control {
   ): boolean {
     const ref = this.#deps.refs.next();
     if (!this.send(peer, message(ref))) return false;
-    const timer = this.#deps.clock.after(answerMillisMax, () => {
-      this.#asked.delete(ref);
-      end({ type: 'refused', ref, error: tooSlow });
-    });
+    const late = (): void => this.#end({ type: 'refused', ref, error: tooSlow });
+    const timer = this.#deps.clock.after(answerMillisMax, late);
     this.#asked.set(ref, { peer, timer, end });
     return true;
   }
@@ -339,19 +337,20 @@ export class Control {
   #answered(peer: PeerId, message: FinalMessage): void {
     const asked = this.#asked.get(message.ref);
     if (asked === undefined) return this.#deps.joinAnswered(message);
-    if (asked.peer !== peer) return;
-    this.#asked.delete(message.ref);
-    asked.timer.cancel();
-    asked.end(message);
+    if (asked.peer === peer) this.#end(message);
   }
 
   #endAll(which: (asked: Asked) => boolean, error: ErrorInfo): void {
     for (const [ref, asked] of [...this.#asked]) {
-      if (!which(asked)) continue;
-      this.#asked.delete(ref);
-      asked.timer.cancel();
-      asked.end({ type: 'refused', ref, error });
+      if (which(asked)) this.#end({ type: 'refused', ref, error });
     }
+  }
+
+  #end(message: FinalMessage): void {
+    const asked = this.#asked.get(message.ref);
+    this.#asked.delete(message.ref);
+    asked?.timer.cancel();
+    asked?.end(message);
   }
 
   // ---- removal ----
@@ -414,8 +413,6 @@ function doneWith(answer: Answer): (outcome: Outcome<string>) => void {
   return (outcome) =>
     answer(outcome.ok ? { ok: true, value: { type: 'done', message: outcome.value } } : outcome);
 }
-
-const stopping: ErrorInfo = { code: 'STOPPING', message: 'the server is stopping' };
 
 const notMember: ErrorInfo = {
   code: 'NOT_MEMBER',

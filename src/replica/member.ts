@@ -550,7 +550,8 @@ export class Member {
   }
 }
 
-const stopping: ErrorInfo = { code: 'STOPPING', message: 'the server is stopping' };
+/** The error for requests when the server stops. */
+export const stopping: ErrorInfo = { code: 'STOPPING', message: 'the server is stopping' };
 
 /** The error for clients while a snapshot is installed. */
 const installing: ErrorInfo = {

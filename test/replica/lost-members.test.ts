@@ -10,12 +10,12 @@ import type { Missed } from '../../src/membership/bootstrap/first-start.js';
 import type { MemberInfo } from '../../src/raft/types.js';
 import { LostMembers } from '../../src/replica/join/lost-members.js';
 import type { Member } from '../../src/replica/member.js';
-import { noGossip } from '../../src/replica/membership/membership-runner.js';
 import { Peers } from '../../src/replica/peers.js';
 import type { Transport } from '../../src/transport/api/transport.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { MemoryNetwork } from '../transport/memory-transport.js';
+import { noGossip } from './no-gossip.js';
 import { deaf, handshake } from './strangers.js';
 
 /** Member s2 of a cluster of s1 and s2, of which s1 was at `10.0.0.1:5555`. */

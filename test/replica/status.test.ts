@@ -10,11 +10,12 @@ import type { Configuration } from '../../src/raft/types.js';
 import type { RecordSource } from '../../src/replica/gossip/gossip-options.js';
 import type { ScrubReport } from '../../src/replica/health/scrub-report.js';
 import type { Member } from '../../src/replica/member.js';
-import { type HealthSource, noGossip } from '../../src/replica/membership/membership-runner.js';
+import type { HealthSource } from '../../src/replica/membership/membership-runner.js';
 import type { Peers } from '../../src/replica/peers.js';
 import { clusterStatus, durationText } from '../../src/replica/status.js';
 import type { ClusterStatus, SnapshotOnItsWay } from '../../src/wire/client/client-messages.js';
 import { configurationOf } from '../machine/fixtures.js';
+import { noGossip } from './no-gossip.js';
 
 /** For how long each peer has been silent; one that is not here never was heard. */
 type Silence = Readonly<Record<string, number>>;

@@ -299,10 +299,7 @@ export class Driver {
   }
 
   #deliver(message: Message): void {
-    if (!this.#events.send(message)) {
-      this.#facts.push({ type: 'unreachable', peer: message.to });
-      this.#wake();
-    }
+    if (!this.#events.send(message)) this.linkDown(message.to);
   }
 
   #fetch(effect: Extract<Effect, { type: 'fetch' }>): void {

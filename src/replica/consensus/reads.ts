@@ -55,12 +55,8 @@ interface Asked {
 
 /** The read barriers of one replica. */
 export class Reads {
-  readonly #driver: Driver;
-  readonly #clock: Clock;
+  readonly #deps: ReadsDeps;
   #appliedIndex: Index;
-  readonly #refs: Refs;
-  readonly #reach: () => Index;
-  readonly #noLeader: () => ErrorInfo;
   /** Requested in this turn. They share one read index. */
   #gathering: Waiting[] = [];
   #gatherScheduled = false;
@@ -73,18 +69,14 @@ export class Reads {
   #stopped: ErrorInfo | null = null;
 
   constructor(appliedIndex: Index, deps: ReadsDeps) {
-    this.#refs = deps.refs;
-    this.#reach = deps.reach;
-    this.#noLeader = deps.noLeader;
+    this.#deps = deps;
     this.#appliedIndex = appliedIndex;
-    this.#driver = deps.driver;
-    this.#clock = deps.clock;
   }
 
   /** Calls `opened` when a linearizable read may proceed. */
   barrier(opened: BarrierOpened): void {
     if (this.#stopped !== null) return opened(this.#stopped);
-    this.#gather({ opened, deadline: this.#clock.monotonicMillis() + readMillisMax });
+    this.#gather({ opened, deadline: this.#deps.clock.monotonicMillis() + readMillisMax });
   }
 
   /** Calls `opened` when entry `index` is applied here. The caller has seen the entry's effect
@@ -92,8 +84,8 @@ export class Reads {
   whenApplied(index: Index, opened: BarrierOpened): void {
     if (this.#stopped !== null) return opened(this.#stopped);
     if (index <= this.#appliedIndex) return opened(null);
-    if (index > this.#reach()) return opened(outOfReach);
-    const deadline = this.#clock.monotonicMillis() + behindMillisMax;
+    if (index > this.#deps.reach()) return opened(outOfReach);
+    const deadline = this.#deps.clock.monotonicMillis() + behindMillisMax;
     const waiting = [{ opened, deadline }];
     this.#applying.push({ index, askedAt: Number.NEGATIVE_INFINITY, waiting });
   }
@@ -104,7 +96,7 @@ export class Reads {
    * this server's monotonic clock, which also counts pauses of the process.
    */
   within(maxStalenessMillis: number, opened: BarrierOpened): void {
-    const isFresh = this.#clock.monotonicMillis() - this.#freshAt < maxStalenessMillis;
+    const isFresh = this.#deps.clock.monotonicMillis() - this.#freshAt < maxStalenessMillis;
     if (isFresh && this.#stopped === null) opened(null);
     else this.barrier(opened);
   }
@@ -131,7 +123,7 @@ export class Reads {
     this.#asked.delete(ref);
     const { waiting, askedAt } = asked;
     if (index <= this.#appliedIndex) this.#reached({ index, askedAt, waiting });
-    else if (index > this.#reach()) open(waiting, outOfReach);
+    else if (index > this.#deps.reach()) open(waiting, outOfReach);
     else this.#applying.push({ index, askedAt, waiting });
   }
 
@@ -155,9 +147,9 @@ export class Reads {
 
   /** Once a tick: repeats unanswered requests and ends expired ones. */
   ticked(): void {
-    const now = this.#clock.monotonicMillis();
+    const now = this.#deps.clock.monotonicMillis();
     for (const [ref, asked] of this.#asked) {
-      const live = dropExpired(asked.waiting, now, this.#noLeader);
+      const live = dropExpired(asked.waiting, now, this.#deps.noLeader);
       if (asked.askedAt + askAgainMillis > now && live.length === asked.waiting.length) continue;
       this.#asked.delete(ref);
       if (live.length === 0) continue;
@@ -185,19 +177,19 @@ export class Reads {
     if (this.#gatherScheduled) return;
     this.#gatherScheduled = true;
     // This runs before the core's turn, because these reads have not woken the driver yet.
-    this.#clock.afterTurn(() => this.#ask());
+    this.#deps.clock.afterTurn(() => this.#ask());
   }
 
   #ask(): void {
     this.#gatherScheduled = false;
     if (this.#gathering.length === 0) return;
-    const ref = this.#refs.next();
+    const ref = this.#deps.refs.next();
     this.#asked.set(ref, {
       waiting: this.#gathering,
-      askedAt: this.#clock.monotonicMillis(),
+      askedAt: this.#deps.clock.monotonicMillis(),
     });
     this.#gathering = [];
-    this.#driver.read(ref);
+    this.#deps.driver.read(ref);
   }
 }
 

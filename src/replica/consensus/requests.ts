@@ -193,7 +193,7 @@ export class Requests {
     this.#answerApplying(() => true);
     for (const request of this.#proposed.values()) request.answer({ ok: false, error });
     this.#proposed.clear();
-    this.#refuseHeld(() => error);
+    for (const request of this.#takeHeld()) request.answer({ ok: false, error });
   }
 
   // ---- events from the core ----
@@ -264,10 +264,7 @@ export class Requests {
   /** Sends the held requests, if a leader is known. */
   releaseHeld(): void {
     if (this.#held.length === 0 || this.#leader === noMember) return;
-    const held = this.#held;
-    this.#held = [];
-    this.#heldBytes = 0;
-    for (const request of held) this.#route(request);
+    for (const request of this.#takeHeld()) this.#route(request);
   }
 
   /** Once a tick: ends requests that have waited too long. */
@@ -389,18 +386,13 @@ export class Requests {
       return request.answer({ ok: false, error: this.#port.noLeader() });
     }
     this.#heldBytes += request.command.length;
-    this.#held.push({
-      command: request.command,
-      answer: request.answer,
-      holdUntil: request.holdUntil,
-    });
+    const { command, answer, holdUntil } = request;
+    this.#held.push({ command, answer, holdUntil });
   }
 
-  #refuseHeld(error: () => ErrorInfo): void {
-    const held = this.#held;
-    this.#held = [];
+  #takeHeld(): readonly Request[] {
     this.#heldBytes = 0;
-    for (const request of held) request.answer({ ok: false, error: error() });
+    return this.#held.splice(0);
   }
 
   #failInLog(): void {

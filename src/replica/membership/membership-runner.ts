@@ -59,12 +59,6 @@ export interface HealthSource {
   localHealthGood(): boolean;
 }
 
-/** Gossip without information: only the leader's own contact counts, and silence counts half. */
-export const noGossip: HealthSource = {
-  health: () => ({ update: 'unknown', deadForMillis: 0 }),
-  localHealthGood: () => true,
-};
-
 export interface MembershipDeps {
   readonly driver: Driver;
   readonly core: RaftCore;
@@ -190,11 +184,8 @@ export class MembershipRunner {
 
   /** Refuses all waiting requests. */
   stop(error: ErrorInfo): void {
-    this.#requests.refuseAll(error);
-    this.#current?.cause?.answer({ ok: false, error });
-    this.#current = null;
-    this.#transfer?.answer({ ok: false, error });
-    this.#transfer = null;
+    this.#refuseChanges(error);
+    this.#endTransfer({ ok: false, error });
   }
 
   // ---- events ----
@@ -202,8 +193,7 @@ export class MembershipRunner {
   roleChanged(leading: boolean, term: Term, leader: MemberId): void {
     const name = this.nameOf(leader);
     if (this.#transfer !== null && leader !== noMember && leader !== this.#self) {
-      this.#transfer.answer({ ok: true, value: leadsNow(name, term) });
-      this.#transfer = null;
+      this.#endTransfer({ ok: true, value: leadsNow(name, term) });
     }
     if (leading && !this.#leading) {
       this.#leadingSince = this.#deps.clock.monotonicMillis();
@@ -225,8 +215,7 @@ export class MembershipRunner {
   refused(request: RefusedRequest): boolean {
     const error = { code: request.code, message: request.message };
     if (this.#transfer?.ref === request.ref) {
-      this.#transfer.answer({ ok: false, error });
-      this.#transfer = null;
+      this.#endTransfer({ ok: false, error });
       return true;
     }
     if (this.#current?.ref !== request.ref) return false;
@@ -257,8 +246,7 @@ export class MembershipRunner {
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
     if (this.#transfer !== null && this.#transfer.deadline <= now) {
-      this.#transfer.answer({ ok: false, error: transferTooSlow });
-      this.#transfer = null;
+      this.#endTransfer({ ok: false, error: transferTooSlow });
     }
     if (now - this.#plannedAt < planEveryMillis) return;
     this.#plannedAt = now;
@@ -393,7 +381,15 @@ export class MembershipRunner {
   #lostLeadership(leader: MemberId): void {
     const now = this.nameOf(leader);
     const message = `${now} became the leader meanwhile; see "quorate members"`;
-    const error: ErrorInfo = { code: 'LEADER_CHANGED', message };
+    this.#refuseChanges({ code: 'LEADER_CHANGED', message });
+  }
+
+  #endTransfer(outcome: Outcome<string>): void {
+    this.#transfer?.answer(outcome);
+    this.#transfer = null;
+  }
+
+  #refuseChanges(error: ErrorInfo): void {
     this.#requests.refuseAll(error);
     this.#current?.cause?.answer({ ok: false, error });
     this.#current = null;

@@ -1,0 +1,10 @@
+/**
+ * Gossip without information: only the leader's own contact counts, and silence counts half.
+ */
+
+import type { HealthSource } from '../../src/replica/membership/membership-runner.js';
+
+export const noGossip: HealthSource = {
+  health: () => ({ update: 'unknown', deadForMillis: 0 }),
+  localHealthGood: () => true,
+};
