@@ -132,6 +132,22 @@ export const rest: Format<Uint8Array> = {
   read: (reader) => reader.raw(reader.remaining),
 };
 
+/** A format that refuses to read values that are not valid. @param fault the error's text. */
+export function checked<T>(
+  of: Format<T>,
+  isValid: (value: T) => boolean,
+  fault: string,
+): Format<T> {
+  return {
+    write: of.write,
+    read: (reader) => {
+      const value = of.read(reader);
+      if (!isValid(value)) throw new WireError(fault);
+      return value;
+    },
+  };
+}
+
 /** A field that may be absent. */
 export function maybe<T>(of: Format<T>): Format<T> {
   return {
