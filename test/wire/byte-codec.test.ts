@@ -16,7 +16,6 @@ test('every kind of field comes back as it went in, in slabs of any size', () =>
   for (const slab of [1, 7, 64, 4096]) {
     const writer = new ByteWriter(slab);
     for (let round = 0; round < 3; round++) {
-      const place = writer.reserveU32();
       writer.u8(255);
       writer.u16(65_535);
       writer.u32(4_294_967_295);
@@ -26,12 +25,10 @@ test('every kind of field comes back as it went in, in slabs of any size', () =>
       writer.bytes(new Uint8Array(100).fill(9), 100, 'many');
       writer.utf8('grün 😀', 100, 'text');
       writer.raw(Uint8Array.of(7, 8));
-      writer.patchU32(place, writer.length);
       const bytes = writer.finish();
       writer.u32(1);
       writer.discard();
       const reader = new ByteReader(bytes);
-      assert.is(reader.u32(), bytes.length);
       assert.is(reader.u8(), 255);
       assert.is(reader.u16(), 65_535);
       assert.is(reader.u32(), 4_294_967_295);

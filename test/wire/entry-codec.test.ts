@@ -16,12 +16,11 @@ import {
 } from '../../src/wire/log/configuration-codec.js';
 import {
   decodeEntries,
+  EntryCursor,
   encodeEntries,
   encodeEntry,
-  entryBytesMax,
   entryHeaderBytes,
 } from '../../src/wire/log/entry-codec.js';
-import { EntryCursor } from '../../src/wire/log/entry-cursor.js';
 
 const member = (id: number) => ({ id, peerId: `peer${id}`, incarnation: 'ab', name: `né${id}` });
 const joint: Configuration = {
@@ -98,7 +97,7 @@ test('an encoded entry keeps nothing in memory but its own bytes', () => {
 
 test('the limit of a command holds on both sides', () => {
   const largest = entry(1, 'command', new Uint8Array(commandBytesMax));
-  assert.is(encodeEntry(largest).length, entryBytesMax);
+  assert.is(encodeEntry(largest).length, entryHeaderBytes + commandBytesMax);
   assert.is(decodeEntries(encodeEntry(largest))[0]?.data.length, commandBytesMax);
   const over = entry(1, 'command', new Uint8Array(commandBytesMax + 1));
   assert.throws(() => encodeEntry(over), isWireError);

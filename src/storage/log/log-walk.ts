@@ -7,8 +7,7 @@
 
 import type { ConfigurationAt, HardState, LogBase, TermRun } from '../../raft/types.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
-import { decodeEntries } from '../../wire/log/entry-codec.js';
-import { EntryCursor } from '../../wire/log/entry-cursor.js';
+import { decodeEntries, EntryCursor } from '../../wire/log/entry-codec.js';
 import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
 import { batchHeaderBytes, decodeSections, readBatchHeader } from '../segments/batch.js';
 import { damageAdvice, type Manifest } from '../segments/manifest.js';

@@ -6,8 +6,7 @@
  */
 
 import type { Entry, Index } from '../../raft/types.js';
-import { decodeEntries } from '../../wire/log/entry-codec.js';
-import { EntryCursor } from '../../wire/log/entry-cursor.js';
+import { decodeEntries, EntryCursor } from '../../wire/log/entry-codec.js';
 import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
 import {
   batchHeaderBytes,

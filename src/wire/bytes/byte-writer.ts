@@ -125,19 +125,6 @@ export class ByteWriter {
     this.#at = encodeUtf8(value, this.#bytes, this.#at);
   }
 
-  /** Leaves space for a u32 that is known later. @returns its position, for `patchU32`. */
-  reserveU32(): number {
-    const place = this.length;
-    this.u32(0);
-    return place;
-  }
-
-  /** Fills a space left by `reserveU32` in the unfinished message. */
-  patchU32(place: number, value: number): void {
-    checkRange(value, 0xffff_ffff);
-    this.#view.setUint32(this.#start + place, value, true);
-  }
-
   #grow(count: number): void {
     const unfinished = this.length;
     // Doubling keeps a message that grows byte by byte linear in its length.

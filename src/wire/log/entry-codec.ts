@@ -15,9 +15,6 @@ import { configurationFromJson, configurationToJson } from './configuration-code
 /** Bytes before an entry's payload. */
 export const entryHeaderBytes = 29;
 
-/** Largest encoded entry, bytes. */
-export const entryBytesMax = entryHeaderBytes + commandBytesMax;
-
 /** Zero is no kind, so that unwritten space is never read as an entry. */
 const kindCode: Readonly<Record<EntryKind, number>> = { noop: 1, command: 2, configuration: 3 };
 const kinds: readonly (EntryKind | null)[] = [null, 'noop', 'command', 'configuration'];
@@ -98,12 +95,18 @@ export function decodeEntries(bytes: Uint8Array, start = 0, end: number = bytes.
   return entries;
 }
 
-function decodeEntryAt(bytes: Uint8Array, view: DataView, at: number, end: number): Entry {
+/** The length of the payload of the entry at `at`. @throws WireError when it passes `end`. */
+function payloadBytesAt(view: DataView, at: number, end: number): number {
   if (end - at < entryHeaderBytes) throw new WireError(`an entry is cut at byte ${at}`);
   const payloadBytes = view.getUint32(at, true);
   if (payloadBytes > commandBytesMax || payloadBytes > end - at - entryHeaderBytes) {
     throw new WireError(`an entry at byte ${at} claims ${payloadBytes} bytes`);
   }
+  return payloadBytes;
+}
+
+function decodeEntryAt(bytes: Uint8Array, view: DataView, at: number, end: number): Entry {
+  const payloadBytes = payloadBytesAt(view, at, end);
   const kind = kinds[view.getUint8(at + 4)] ?? null;
   if (kind === null) throw new WireError(`an entry of unknown kind at byte ${at}`);
   if (kind === 'noop' && payloadBytes > 0) throw new WireError('a no-op with a payload');
@@ -148,4 +151,54 @@ function getCounter(view: DataView, at: number): number {
   const high = view.getUint32(at + 4, true);
   if (high > highMax) throw new WireError(`a number at byte ${at} is above 2^53 - 1`);
   return high * two32 + view.getUint32(at, true);
+}
+
+/**
+ * Steps through encoded entries without creating objects. Recovery, and reads in the middle of a
+ * batch, need only index, term and kind, and where the next entry begins. Each step checks the
+ * bounds, but not the payload.
+ */
+export class EntryCursor {
+  readonly #view: DataView;
+  readonly #end: number;
+  /** Offset of the entry under the cursor, bytes. */
+  start: number;
+  /** Offset after the entry under the cursor; equals `start` before the first `next`. */
+  end: number;
+
+  /** @param bytes holds whole entries in start … end−1. */
+  constructor(bytes: Uint8Array, start: number, end: number) {
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#end = end;
+    this.start = start;
+    this.end = start;
+  }
+
+  /**
+   * Steps to the next entry. @returns false at the end.
+   * @throws WireError when the bytes are cut within an entry.
+   */
+  next(): boolean {
+    const at = this.end;
+    if (at >= this.#end) return false;
+    this.end = at + entryHeaderBytes + payloadBytesAt(this.#view, at, this.#end);
+    this.start = at;
+    return true;
+  }
+
+  get isConfiguration(): boolean {
+    return this.#view.getUint8(this.start + 4) === kindCode.configuration;
+  }
+
+  get index(): number {
+    return this.#counterAt(this.start + 5);
+  }
+
+  get term(): number {
+    return this.#counterAt(this.start + 13);
+  }
+
+  #counterAt(at: number): number {
+    return this.#view.getUint32(at + 4, true) * two32 + this.#view.getUint32(at, true);
+  }
 }

@@ -28,9 +28,7 @@ export function signedBootstrapFrom(fields: JsonFields): SignedBootstrap {
     record: {
       format: record.counter('format'),
       clusterName: record.label('clusterName', nameBytesMax),
-      foundingMembers: record
-        .objects('foundingMembers', foundingMembersMax)
-        .map(foundingMemberFrom),
+      foundingMembers: record.objects('foundingMembers', foundingMembersMax).map(serverFrom),
       nonce: record.hex('nonce', hexIdDigits.min, hexIdDigits.max),
     },
     signatures: fields.objects('signatures', foundingMembersMax).map((each) => {
@@ -84,7 +82,8 @@ export function trimmedSighting(
   return { ...sighting, sees: sighting.sees.slice(0, seenMax).map(withAddressList) };
 }
 
-function foundingMemberFrom(fields: JsonFields): FoundingMember {
+/** Reads a server that creates or joins a cluster. @throws WireError for a wrong field. */
+export function serverFrom(fields: JsonFields): FoundingMember {
   return {
     peerId: fields.label('peerId', peerIdBytesMax),
     incarnation: fields.hex('incarnation', hexIdDigits.min, hexIdDigits.max),

@@ -9,7 +9,6 @@ import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js
 import { commandBytesMax } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
 import { reply } from '../../machine/formats.js';
-import type { MemberInfo } from '../../raft/types.js';
 import { readAddressList, withAddressList } from '../bytes/address-list.js';
 import { ByteReader } from '../bytes/byte-reader.js';
 import { ByteWriter } from '../bytes/byte-writer.js';
@@ -19,7 +18,7 @@ import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../bytes/text-limits.
 import { WireError } from '../bytes/wire-error.js';
 import { plainPlan, plainWhy, planFrom, whyFrom } from '../client/report-codec.js';
 import { logBaseFrom } from '../log/configuration-codec.js';
-import { bootstrapMessageFrom, trimmedSighting } from './bootstrap-codec.js';
+import { bootstrapMessageFrom, serverFrom, trimmedSighting } from './bootstrap-codec.js';
 import type { ControlMessage, ForwardMessage, PeerAddresses } from './peer-messages.js';
 
 /** Largest control message, bytes. */
@@ -226,7 +225,7 @@ function joinRequest(fields: JsonFields): ControlMessage {
   return {
     type: 'join',
     ref: fields.counter('ref'),
-    member: joiningServer(fields.object('member')),
+    member: serverFrom(fields.object('member')),
     // Older versions do not send it.
     machineVersion: fields.has('machineVersion') ? fields.counter('machineVersion', 1) : 1,
   };
@@ -244,14 +243,6 @@ function joined(fields: JsonFields): ControlMessage {
   };
 }
 
-function joiningServer(fields: JsonFields): Omit<MemberInfo, 'id'> {
-  return {
-    peerId: fields.label('peerId', peerIdBytesMax),
-    incarnation: fields.hex('incarnation', hexIdDigits.min, hexIdDigits.max),
-    name: fields.label('name', nameBytesMax),
-  };
-}
-
 function peers(fields: JsonFields): readonly PeerAddresses[] {
   return fields.objects('peers', peersMax).map((peer) => {
     return {
@@ -266,17 +257,10 @@ function error(fields: JsonFields): ErrorInfo {
   return {
     code: fields.oneOf('code', errorCodes),
     message: fields.line('message', messageBytesMax),
-    ...(leader === null
-      ? {}
-      : {
-          leader: {
-            name: leader.line('name', nameBytesMax),
-            addresses: readAddressList(leader),
-          },
-        }),
-    ...(fields.has('retryAfterMillis')
-      ? { retryAfterMillis: fields.counter('retryAfterMillis') }
-      : {}),
-    ...(fields.has('expected') ? { expected: fields.counter('expected') } : {}),
+    ...(leader && {
+      leader: { name: leader.line('name', nameBytesMax), addresses: readAddressList(leader) },
+    }),
+    ...(fields.has('retryAfterMillis') && { retryAfterMillis: fields.counter('retryAfterMillis') }),
+    ...(fields.has('expected') && { expected: fields.counter('expected') }),
   };
 }
