@@ -14,7 +14,7 @@ import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { loadBootstrap } from '../../storage/folder/folder-files.js';
 import { inspectLog, type LogRecord, type RecordPlace } from '../../storage/offline/inspect.js';
 import { type ListedSnapshot, listSnapshots } from '../../storage/snapshots/snapshot-files.js';
-import { countingSink } from '../../storage/snapshots/snapshot-reader.js';
+import { admitAny } from '../../storage/snapshots/snapshot-reader.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 import { sha256 } from '../folder/bootstrap.js';
 import { lockStopped } from '../folder/folder-access.js';
@@ -91,15 +91,10 @@ function bootstrapRow(directory: string): Promise<Record<string, unknown> | null
 function snapshotRows(dataFolder: string): Promise<readonly Record<string, unknown>[]> {
   const deps = { disk: new NodeDisk(), checksum: crc32, newHash };
   return new Promise((resolve, reject) => {
-    listSnapshots(
-      dataFolder,
-      deps,
-      () => countingSink,
-      (error, snapshots) => {
-        if (error !== null) reject(new QuorateError('DISK_FAILED', error.message));
-        else resolve(snapshots.map(snapshotRow));
-      },
-    );
+    listSnapshots(dataFolder, deps, admitAny, (error, snapshots) => {
+      if (error !== null) reject(new QuorateError('DISK_FAILED', error.message));
+      else resolve(snapshots.map(snapshotRow));
+    });
   });
 }
 

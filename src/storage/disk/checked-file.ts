@@ -58,20 +58,14 @@ export function readChecked<T>(
  * renaming the file and syncing the folder, the name is only in the cache. A later power cut would
  * undo the rename, although this server has acted on the file since.
  */
-export function readSettled<T>(
-  folder: CheckedFolder,
-  name: string,
-  format: number,
-  parse: (fields: JsonFields) => T,
-  done: CheckedDone<T>,
-): void {
+export const readSettled: typeof readChecked = (folder, name, format, parse, done) => {
   readChecked(folder, name, format, parse, (error, value) => {
     if (value === null) return done(error, null);
     folder.disk.syncDirectory(folder.directory, (failed) => {
       done(failed, failed === null ? value : null);
     });
   });
-}
+};
 
 /** Writes `fields`. The file is on disk under its name when done. */
 export function writeChecked(

@@ -90,6 +90,21 @@ export interface Disk {
  * @returns 0 … 2³²−1. */
 export type Checksum = (bytes: Uint8Array, seed: number) => number;
 
+/** Opens an existing file for reading. */
+export const readOnly: OpenOptions = { create: false, write: false, dataSync: false };
+
+/** Opens a file for reading, and passes it on with its size in bytes. */
+export function openToRead(
+  disk: Disk,
+  path: string,
+  done: (error: DiskError | null, file: DiskFile | null, size: number) => void,
+): void {
+  disk.size(path, (sizeError, size) => {
+    if (sizeError !== null) done(sizeError, null, 0);
+    else disk.open(path, readOnly, (error, file) => done(error, file, size));
+  });
+}
+
 /** An asynchronous step. It calls `done` after it has returned. */
 export type Step = (done: Done) => void;
 
@@ -102,6 +117,11 @@ export function inSequence(steps: readonly Step[], done: Done): void {
     else step(next);
   };
   next(null);
+}
+
+/** One step for each item. */
+export function stepsOf<T>(items: Iterable<T>, step: (item: T, done: Done) => void): Step[] {
+  return Array.from(items, (item) => (done) => step(item, done));
 }
 
 /** The error for a damaged place. The message always has file, offset and entries in the same

@@ -77,17 +77,15 @@ export class NodeDisk implements Disk {
   }
 
   makeDirectory(path: string, done: Done): void {
-    fs.mkdir(path, { recursive: true, mode: 0o700 }, (error) =>
-      done(error ? failure('mkdir', path, error) : null),
-    );
+    fs.mkdir(path, { recursive: true, mode: 0o700 }, reporting('mkdir', path, done));
   }
 
   rename(from: string, to: string, done: Done): void {
-    fs.rename(from, to, (error) => done(error ? failure('rename', from, error) : null));
+    fs.rename(from, to, reporting('rename', from, done));
   }
 
   remove(path: string, done: Done): void {
-    fs.unlink(path, (error) => done(error ? failure('unlink', path, error) : null));
+    fs.unlink(path, reporting('unlink', path, done));
   }
 
   space(path: string, done: (error: DiskError | null, bytes: number) => void): void {
@@ -199,19 +197,15 @@ class NodeFile implements DiskFile {
   }
 
   sync(done: Done): void {
-    fs.fdatasync(this.#descriptor, (error) =>
-      done(error ? failure('fdatasync', this.path, error) : null),
-    );
+    fs.fdatasync(this.#descriptor, reporting('fdatasync', this.path, done));
   }
 
   truncate(size: number, done: Done): void {
-    fs.ftruncate(this.#descriptor, size, (error) =>
-      done(error ? failure('truncate', this.path, error) : null),
-    );
+    fs.ftruncate(this.#descriptor, size, reporting('truncate', this.path, done));
   }
 
   close(done: Done): void {
-    fs.close(this.#descriptor, (error) => done(error ? failure('close', this.path, error) : null));
+    fs.close(this.#descriptor, reporting('close', this.path, done));
   }
 
   /** The system may return fewer bytes than requested (a signal, 2 GiB). Only 0 means the end. */
@@ -245,4 +239,9 @@ class NodeFile implements DiskFile {
 function failure(operation: string, path: string, error: NodeJS.ErrnoException): DiskError {
   const code = error.code ?? 'EIO';
   return { code, message: `${operation} ${path}: ${code} ${error.message}` };
+}
+
+/** The callback of an operation without a result. */
+function reporting(operation: string, path: string, done: Done): fs.NoParamCallback {
+  return (error) => done(error ? failure(operation, path, error) : null);
 }

@@ -5,7 +5,7 @@
  * byte once and keep none.
  */
 
-import type { Disk, DiskError, DiskFile, Done } from './disk.js';
+import { type Disk, type DiskError, type DiskFile, type Done, readOnly } from './disk.js';
 
 /** Receives the bytes of a part, or an error. */
 export type TakePart = (error: DiskError | null, bytes: Uint8Array) => void;
@@ -72,7 +72,7 @@ export function readPieces(
   take: (piece: Uint8Array) => void,
   done: Done,
 ): void {
-  disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
+  disk.open(path, readOnly, (error, file) => {
     if (file === null) return done(error);
     readOn(file, take, (failed) => {
       file.close((closeError) => done(failed ?? closeError));

@@ -12,7 +12,7 @@
 import type { HardState, LogBase } from '../../raft/types.js';
 import { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import { logBaseToJson } from '../../wire/log/configuration-codec.js';
-import { type Checksum, type Done, inSequence, type Step } from '../disk/disk.js';
+import { type Checksum, type Done, inSequence, type Step, stepsOf } from '../disk/disk.js';
 import {
   baseBytesMax,
   batchHeaderBytes,
@@ -53,9 +53,9 @@ export function beginAnew(
   const first = { segmentId, sequence, base: null, hardState };
   const name = segmentName(segmentId);
   const whole = { directory, name, content: firstContent(options, first, checksum), bytes };
-  const removals = unnamedSegments(names, manifest).map((old): Step => {
-    return (next) => disk.remove(`${directory}/${old}`, next);
-  });
+  const removals = stepsOf(unnamedSegments(names, manifest), (old, next) =>
+    disk.remove(`${directory}/${old}`, next),
+  );
   const make: Step = (next) => {
     disk.size(`${directory}/${reserveName}`, (error, size) => {
       if (error !== null || size !== bytes) return writeWhole(disk, whole, next);

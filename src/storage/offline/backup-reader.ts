@@ -9,7 +9,7 @@ import type { Entry } from '../../raft/types.js';
 import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
-import type { DiskError, DiskFile, Done } from '../disk/disk.js';
+import { type DiskError, type DiskFile, type Done, openToRead } from '../disk/disk.js';
 import {
   FrameReading,
   type Next,
@@ -57,14 +57,11 @@ export function readBackup(
   sink: BackupSink,
   done: ReadBackupDone,
 ): void {
-  deps.disk.size(path, (sizeError, size) => {
-    if (sizeError !== null) return done(sizeError, null);
-    deps.disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
-      if (file === null) return done(error, null);
-      new BackupReading(file, size, deps, sink).run((fault, backup) => {
-        // The file was only read: a failing close loses nothing.
-        file.close(() => done(fault, fault === null ? backup : null));
-      });
+  openToRead(deps.disk, path, (error, file, size) => {
+    if (file === null) return done(error, null);
+    new BackupReading(file, size, deps, sink).run((fault, backup) => {
+      // The file was only read: a failing close loses nothing.
+      file.close(() => done(fault, fault === null ? backup : null));
     });
   });
 }

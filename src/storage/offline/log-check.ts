@@ -16,6 +16,7 @@ import {
   type Done,
   inSequence,
   type Step,
+  stepsOf,
 } from '../disk/disk.js';
 import { readPieces } from '../disk/read-ahead.js';
 import { reserveName } from '../log/disk-space-guard.js';
@@ -132,16 +133,8 @@ class LogCheck {
     const begins = manifest !== null && manifest.begins !== null;
     const live = begins ? [] : liveSegments(names, manifest);
     const steps: Step[] = [
-      ...[...archive].map(
-        ([id, ranges]): Step =>
-          (next) =>
-            this.#archived(id, ranges, next),
-      ),
-      ...live.map(
-        (id): Step =>
-          (next) =>
-            this.#live(id, next),
-      ),
+      ...stepsOf(archive, ([id, ranges], next) => this.#archived(id, ranges, next)),
+      ...stepsOf(live, (id, next) => this.#live(id, next)),
       (next) => {
         if (begins) this.#beginning(manifest);
         else this.#ended();

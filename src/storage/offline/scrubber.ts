@@ -11,13 +11,14 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import {
   type Checksum,
-  type DamagedPlace,
   type Disk,
   type DiskError,
   type DiskFile,
   type Done,
   inSequence,
+  readOnly,
   type Step,
+  stepsOf,
 } from '../disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubListener, ScrubStatus } from '../log/log-store.js';
 import { liveSegments, type Manifest, manifestName, readManifest } from '../segments/manifest.js';
@@ -30,7 +31,7 @@ import {
 import { SegmentAudit } from '../segments/segment-scan.js';
 import { snapshotsFolder } from '../snapshots/snapshot-files.js';
 import type { NewHash } from '../snapshots/snapshot-format.js';
-import { countingSink, readSnapshotFrom } from '../snapshots/snapshot-reader.js';
+import { admitAny, readSnapshotFrom } from '../snapshots/snapshot-reader.js';
 
 /** Bytes per read. One takes a fraction of a millisecond of the event loop. */
 const pieceBytes = 256 * 1024;
@@ -136,21 +137,9 @@ export class Scrubber implements Scrub {
     for (const { segmentId, last } of manifest?.archive ?? []) lasts.set(segmentId, last);
     const live = liveSegments(names, manifest);
     return [
-      ...[...lasts.keys(), ...live.slice(0, -1)].map(
-        (id): Step =>
-          (next) =>
-            this.#measure(id, next),
-      ),
-      ...[...lasts].map(
-        ([id, last]): Step =>
-          (next) =>
-            this.#archived(id, last, next),
-      ),
-      ...live.slice(0, -1).map(
-        (id): Step =>
-          (next) =>
-            this.#closed(id, next),
-      ),
+      ...stepsOf([...lasts.keys(), ...live.slice(0, -1)], (id, next) => this.#measure(id, next)),
+      ...stepsOf(lasts, ([id, last], next) => this.#archived(id, last, next)),
+      ...stepsOf(live.slice(0, -1), (id, next) => this.#closed(id, next)),
     ];
   }
 
@@ -165,43 +154,33 @@ export class Scrubber implements Scrub {
     this.#headerOf(segmentId + 1, (header) => {
       // Without a next header, the segment is still being written or was only prepared.
       if (header === null) return done(null);
-      this.#audit(
-        segmentId,
-        'log',
-        (file, audit) => {
-          const { offset, sequence } = audit.end;
-          if (offset === header.previousEnd && sequence === header.firstSequence) return;
-          if (audit.faults.length > 0) return;
-          const at = Math.min(offset, header.previousEnd);
-          const reason = 'a batch that was on disk is bad or missing';
-          this.#found({ kind: 'log', file, offset: at, entries: audit.entriesFrom, reason });
-        },
-        done,
-      );
+      this.#audit(segmentId, 'log', done, (file, audit) => {
+        const { offset, sequence } = audit.end;
+        if (offset === header.previousEnd && sequence === header.firstSequence) return;
+        if (audit.faults.length > 0) return;
+        const at = Math.min(offset, header.previousEnd);
+        const reason = 'a batch that was on disk is bad or missing';
+        this.#found({ kind: 'log', file, offset: at, entries: audit.entriesFrom, reason });
+      });
     });
   }
 
   #archived(segmentId: number, last: number, done: Done): void {
-    this.#audit(
-      segmentId,
-      'records',
-      (file, audit) => {
-        const { entriesFrom } = audit;
-        if (audit.faults.length > 0 || entriesFrom === null || entriesFrom.first > last) return;
-        const entries = { first: entriesFrom.first, last };
-        const reason = 'batches are missing';
-        this.#found({ kind: 'records', file, offset: audit.end.offset, entries, reason });
-      },
-      done,
-    );
+    this.#audit(segmentId, 'records', done, (file, audit) => {
+      const { entriesFrom } = audit;
+      if (audit.faults.length > 0 || entriesFrom === null || entriesFrom.first > last) return;
+      const entries = { first: entriesFrom.first, last };
+      const reason = 'batches are missing';
+      this.#found({ kind: 'records', file, offset: audit.end.offset, entries, reason });
+    });
   }
 
   /** Reads a segment and reports its faults, then calls `validate` for further checks. */
   #audit(
     segmentId: number,
     kind: ScrubFinding['kind'],
-    validate: (file: string, audit: SegmentAudit) => void,
     done: Done,
+    validate: (file: string, audit: SegmentAudit) => void,
   ): void {
     const path = segmentPath(`${this.#directory}/log`, segmentId);
     const audit = new SegmentAudit(segmentId, this.#deps.checksum);
@@ -234,16 +213,10 @@ export class Scrubber implements Scrub {
           read: (into: Uint8Array, position: number, read: Parameters<DiskFile['read']>[2]): void =>
             this.#read(file, into, position, read),
         };
-        readSnapshotFrom(
-          paced,
-          size,
-          this.#deps,
-          () => countingSink,
-          (error) => {
-            if (error !== null) this.#unreadable(path, 'snapshot', error);
-            close();
-          },
-        );
+        readSnapshotFrom(paced, size, this.#deps, admitAny, (error) => {
+          if (error !== null) this.#unreadable(path, 'snapshot', error);
+          close();
+        });
       });
     };
   }
@@ -257,7 +230,7 @@ export class Scrubber implements Scrub {
   ): void {
     const { disk } = this.#deps;
     if (this.#listener === null) return done(stopped);
-    disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
+    disk.open(path, readOnly, (error, file) => {
       if (file === null) {
         if (error !== null && error.code !== 'ENOENT') this.#unreadable(path, kind, error);
         return done(null);
@@ -305,7 +278,7 @@ export class Scrubber implements Scrub {
   #headerOf(segmentId: number, done: (header: SegmentHeader | null) => void): void {
     const { disk, checksum } = this.#deps;
     const path = segmentPath(`${this.#directory}/log`, segmentId);
-    disk.open(path, { create: false, write: false, dataSync: false }, (_error, file) => {
+    disk.open(path, readOnly, (_error, file) => {
       if (file === null) return done(null);
       const sector = new Uint8Array(sectorBytes);
       file.read(sector, 0, () => {
@@ -319,7 +292,7 @@ export class Scrubber implements Scrub {
 
   #unreadable(file: string, kind: ScrubFinding['kind'], error: DiskError): void {
     const reason = error.message.replace(`${file}: `, '');
-    this.#found(error.damage !== undefined ? { kind, ...error.damage } : whole(kind, file, reason));
+    this.#found({ kind, ...(error.damage ?? { file, offset: 0, entries: null, reason }) });
   }
 
   #found(finding: ScrubFinding): void {
@@ -330,11 +303,3 @@ export class Scrubber implements Scrub {
 
 /** Error that ends a round early. */
 const stopped: DiskError = { code: 'STOPPED', message: 'the server stops' };
-
-function whole(
-  kind: ScrubFinding['kind'],
-  file: string,
-  reason: string,
-): DamagedPlace & { readonly kind: ScrubFinding['kind'] } {
-  return { kind, file, offset: 0, entries: null, reason };
-}

@@ -5,7 +5,15 @@
  * 150–162 µs when the file grew. write + fdatasync took 111–211 µs, with one more call each.
  */
 
-import { type Disk, type DiskError, type DiskFile, type Done, isOutOfSpace } from '../disk/disk.js';
+import {
+  type Disk,
+  type DiskError,
+  type DiskFile,
+  type Done,
+  isOutOfSpace,
+  openToRead,
+  readOnly,
+} from '../disk/disk.js';
 import { segmentName } from './segment-header.js';
 
 /** Zeros are written in parts of this many bytes, so that other writes can run in between. */
@@ -39,17 +47,14 @@ export function readWhole(
   done: (error: DiskError | null, bytes: Uint8Array) => void,
 ): void {
   const nothing = new Uint8Array(0);
-  disk.size(path, (sizeError, size) => {
-    if (sizeError !== null) return done(sizeError, nothing);
-    disk.open(path, { create: false, write: false, dataSync: false }, (openError, file) => {
-      if (file === null) return done(openError, nothing);
-      const bytes = new Uint8Array(size + 1);
-      file.read(bytes, 0, (readError, count) => {
-        closeAfter(file, readError, (error) => {
-          // The file was replaced by a longer one after its size was read.
-          if (error === null && count > size) readWhole(disk, path, done);
-          else done(error, bytes.subarray(0, count));
-        });
+  openToRead(disk, path, (openError, file, size) => {
+    if (file === null) return done(openError, nothing);
+    const bytes = new Uint8Array(size + 1);
+    file.read(bytes, 0, (readError, count) => {
+      closeAfter(file, readError, (error) => {
+        // The file was replaced by a longer one after its size was read.
+        if (error === null && count > size) readWhole(disk, path, done);
+        else done(error, bytes.subarray(0, count));
       });
     });
   });
@@ -199,7 +204,7 @@ export class SegmentPool {
       return this.#readFrom(held, into, position, done);
     }
     const path = segmentPath(this.#directory, segmentId);
-    this.#disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
+    this.#disk.open(path, readOnly, (error, file) => {
       if (file === null) return done(error);
       const opened: Held = { file, users: 0, isPooled: !this.#held.has(segmentId) };
       if (opened.isPooled) this.#held.set(segmentId, opened);

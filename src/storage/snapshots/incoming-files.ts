@@ -23,6 +23,7 @@ import {
   type DiskFile,
   type Done,
   inSequence,
+  readOnly,
   type Step,
 } from '../disk/disk.js';
 import type { LogOwner } from '../log/log-walk.js';
@@ -38,7 +39,7 @@ import type { SegmentRange } from '../segments/segment-index.js';
 import { scanSegment } from '../segments/segment-scan.js';
 import { addRange, type ForeignPlace, ForeignSegments } from './foreign-segments.js';
 import type { NewHash } from './snapshot-format.js';
-import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
+import { admitAny, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
 import type { IncomingSnapshot, SnapshotOffer } from './snapshot-store.js';
 
 /** Name of the snapshot's file in the folder `incoming`. */
@@ -88,20 +89,15 @@ class IncomingFiles implements IncomingSnapshot {
     const { folder, newHash, offer } = this.#place;
     const { disk, checksum, directory } = folder;
     const path = `${directory}/${incomingFolder}/${incomingSnapshotName}`;
-    readSnapshot(
-      path,
-      { disk, checksum, newHash },
-      () => countingSink,
-      (error, read) => {
-        const { sha256, header } = offer;
-        const isSame = read?.sha256 === sha256 && read.header.base.index === header.base.index;
-        if (isSame) return saveIncoming(folder, { offer, archive: this.#segments.ranges }, done);
-        const message = `${path}: another snapshot than was offered`;
-        const fault = error ?? { code: 'DAMAGED', message };
-        if (fault.code !== 'DAMAGED') return done(fault);
-        disk.remove(path, () => done(fault));
-      },
-    );
+    readSnapshot(path, { disk, checksum, newHash }, admitAny, (error, read) => {
+      const { sha256, header } = offer;
+      const isSame = read?.sha256 === sha256 && read.header.base.index === header.base.index;
+      if (isSame) return saveIncoming(folder, { offer, archive: this.#segments.ranges }, done);
+      const message = `${path}: another snapshot than was offered`;
+      const fault = error ?? { code: 'DAMAGED', message };
+      if (fault.code !== 'DAMAGED') return done(fault);
+      disk.remove(path, () => done(fault));
+    });
   }
 
   close(): void {
@@ -361,7 +357,7 @@ function readEnd(
 ): void {
   const from = settledFrom(end);
   const last = new Uint8Array(end - from);
-  disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
+  disk.open(path, readOnly, (error, file) => {
     if (file === null) return done(error, null);
     file.read(last, from, (failed, count) => {
       const message = `read ${path}: ${count} of ${last.length} bytes`;

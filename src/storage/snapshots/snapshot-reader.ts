@@ -8,7 +8,13 @@ import { toHex } from '../../base/hex.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
-import type { Checksum, Disk, DiskError, DiskFile } from '../disk/disk.js';
+import {
+  type Checksum,
+  type Disk,
+  type DiskError,
+  type DiskFile,
+  openToRead,
+} from '../disk/disk.js';
 import { ReadAhead } from '../disk/read-ahead.js';
 import {
   decodeEnd,
@@ -56,17 +62,14 @@ export function readSnapshot(
   admit: Admit,
   done: ReadSnapshotDone,
 ): void {
-  deps.disk.size(path, (sizeError, size) => {
-    if (sizeError !== null) return done(sizeError, null);
-    deps.disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
-      if (file === null) return done(error, null);
-      const pieces = new PiecedFile(file, size);
-      readSnapshotFrom(pieces, size, deps, admit, (fault, read) => {
-        pieces.end(() => {
-          file.close((closeError) => {
-            if (fault !== null) done(fault, null);
-            else done(closeError, closeError === null ? read : null);
-          });
+  openToRead(deps.disk, path, (error, file, size) => {
+    if (file === null) return done(error, null);
+    const pieces = new PiecedFile(file, size);
+    readSnapshotFrom(pieces, size, deps, admit, (fault, read) => {
+      pieces.end(() => {
+        file.close((closeError) => {
+          if (fault !== null) done(fault, null);
+          else done(closeError, closeError === null ? read : null);
         });
       });
     });
@@ -107,6 +110,9 @@ export const countingSink: SnapshotSink = {
   end: () => {},
 };
 
+/** Accepts every snapshot, only to verify it. */
+export const admitAny: Admit = () => countingSink;
+
 /**
  * Length of the whole frames at the beginning of a file that may be truncated, bytes. Errors: the
  * disk's own.
@@ -116,17 +122,14 @@ export function wholeFrameBytes(
   deps: SnapshotReadDeps,
   done: (error: DiskError | null, bytes: number) => void,
 ): void {
-  deps.disk.size(path, (sizeError, size) => {
-    if (sizeError !== null) return done(sizeError, 0);
-    deps.disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
-      if (file === null) return done(error, 0);
-      const reading = new SnapshotReading(file, size, deps, () => countingSink);
-      reading.run((fault, read) => {
-        const isCut = fault === null || fault.code === 'DAMAGED';
-        file.close((closeError) => {
-          if (!isCut) done(fault, 0);
-          else done(closeError, read === null ? reading.wholeBytes : size);
-        });
+  openToRead(deps.disk, path, (error, file, size) => {
+    if (file === null) return done(error, 0);
+    const reading = new SnapshotReading(file, size, deps, admitAny);
+    reading.run((fault, read) => {
+      const isCut = fault === null || fault.code === 'DAMAGED';
+      file.close((closeError) => {
+        if (!isCut) done(fault, 0);
+        else done(closeError, read === null ? reading.wholeBytes : size);
       });
     });
   });
@@ -363,12 +366,9 @@ type OpenedDone = (error: DiskError | null, source: SnapshotSource | null) => vo
 export function openSnapshot(path: string, deps: SnapshotReadDeps, done: OpenedDone): void {
   readSnapshotHeader(path, deps, (headerError, header) => {
     if (header === null) return done(headerError, null);
-    deps.disk.size(path, (sizeError, fileBytes) => {
-      if (sizeError !== null) return done(sizeError, null);
-      deps.disk.open(path, { create: false, write: false, dataSync: false }, (error, file) => {
-        if (file === null) done(error, null);
-        else readHash(file, header, fileBytes, done);
-      });
+    openToRead(deps.disk, path, (error, file, fileBytes) => {
+      if (file === null) done(error, null);
+      else readHash(file, header, fileBytes, done);
     });
   });
 }
@@ -383,36 +383,12 @@ function readHash(
   file.read(end, fileBytes - endBytes - frameTailBytes, (error, count) => {
     if (error === null && count === endBytes) {
       const sha256 = toHex(decodeEnd(end).hash);
-      return done(null, new OpenSnapshot(file, header, fileBytes, sha256));
+      const read: SnapshotSource['read'] = (position, into, then) =>
+        file.read(into, position, then);
+      // It was only read: a failing close loses nothing.
+      return done(null, { header, fileBytes, sha256, read, close: () => file.close(() => {}) });
     }
     const fault = error ?? { code: 'DAMAGED', message: `${file.path}: it ends too early` };
     file.close(() => done(fault, null));
   });
-}
-
-class OpenSnapshot implements SnapshotSource {
-  readonly header: SnapshotHeader;
-  readonly fileBytes: number;
-  readonly sha256: string;
-  readonly #file: DiskFile;
-
-  constructor(file: DiskFile, header: SnapshotHeader, fileBytes: number, sha256: string) {
-    this.#file = file;
-    this.header = header;
-    this.fileBytes = fileBytes;
-    this.sha256 = sha256;
-  }
-
-  read(
-    position: number,
-    into: Uint8Array,
-    done: (error: DiskError | null, count: number) => void,
-  ): void {
-    this.#file.read(into, position, done);
-  }
-
-  close(): void {
-    // It was only read: a failing close loses nothing.
-    this.#file.close(() => {});
-  }
 }
