@@ -88,7 +88,8 @@ export type {
 export type { DiskFitness } from './membership/gossip/table.js';
 export type { ServerConfig } from './server/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';
-export type { Server, ServerEnd } from './server/server.js';
+export type { Server } from './server/server.js';
+export type { ServerEnd } from './server/supervisor.js';
 export type {
   ClusterStatus,
   Consistency,

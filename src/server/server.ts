@@ -41,7 +41,7 @@ import { checkPort } from './process/port-check.js';
 import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
 import { stateBounds } from './state-bounds.js';
-import { type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
+import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
 
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
 const ticksPerHeartbeat = 5;
@@ -54,14 +54,6 @@ const foundAfterMillis = 3000;
 
 /** Size of the random run id, which distinguishes two processes of one data folder, bytes. */
 const runIdBytes = 8;
-
-/** How a server ended. */
-export interface ServerEnd {
-  /** `stopped`: on request; `removed`: by the cluster. */
-  readonly reason: 'stopped' | 'removed';
-  /** One line. */
-  readonly message: string;
-}
 
 /** What the program around a server provides. */
 export interface ServerSurroundings {

@@ -57,21 +57,23 @@ export interface SupervisorDeps {
 }
 
 /** How a server ended. */
-export interface SupervisorEnd {
+export interface ServerEnd {
+  /** `stopped`: on request; `removed`: by the cluster. */
   readonly reason: 'stopped' | 'removed';
+  /** One line. */
   readonly message: string;
 }
 
 /** A server across all its runs. */
 export class Supervisor implements LocalDoor, UsageSource {
-  readonly ended: Promise<SupervisorEnd>;
+  readonly ended: Promise<ServerEnd>;
   readonly #deps: SupervisorDeps;
   #run: ServerRun;
   /** Aborted by `stop`. */
   readonly #stop = new AbortController();
   #fault: string | null = null;
   #isOver = false;
-  #end: (end: SupervisorEnd) => void = () => {};
+  #end: (end: ServerEnd) => void = () => {};
 
   constructor(deps: SupervisorDeps) {
     this.#deps = deps;
@@ -175,7 +177,7 @@ export class Supervisor implements LocalDoor, UsageSource {
     if (signal.aborted) await this.#run.stop();
   }
 
-  async #over(end: SupervisorEnd): Promise<void> {
+  async #over(end: ServerEnd): Promise<void> {
     this.#isOver = true;
     await this.#deps.close();
     this.#end(end);

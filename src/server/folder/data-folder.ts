@@ -45,7 +45,7 @@ import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/sn
 import { generatePeerKey } from '../../transport/api/peer-key.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
-import { diskErrorOf, logFault, promised } from './disk-faults.js';
+import { diskErrorOf, finished, logFault, promised } from './disk-faults.js';
 import { makeFolder, takeLock } from './folder-access.js';
 import { asideName, setLogAside } from './log-aside.js';
 import { PreparedLog, removePrepared } from './prepared-log.js';
@@ -209,9 +209,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
 
   async #openLog(place: Membership): Promise<OpenedLog> {
     const { path: directory } = this.#options;
-    await promised<null>((done) => {
-      settleLog(this.#deps.disk, directory, place.clusterId, (error) => done(error, null));
-    });
+    await finished((done) => settleLog(this.#deps.disk, directory, place.clusterId, done));
     const opened = await promised<OpenedWal>(
       (done) => openWal(this.#walOptions(place), this.#walDeps(), done),
       {
@@ -247,9 +245,9 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   /** Creates an empty log, then makes this server the member that owns it, durably. */
   async initializeLog(place: Membership, base: LogBase): Promise<OpenedLog> {
     // A log without an identity would be a damaged folder.
-    await promised<null>((done) => this.keepIdentity((error) => done(error, null)));
+    await finished((done) => this.keepIdentity(done));
     const opened = await promised<OpenedLog>((done) => this.createLog(place, base, done));
-    await promised<null>((done) => this.saveMembership(place, (error) => done(error, null)));
+    await finished((done) => this.saveMembership(place, done));
     return opened;
   }
 
@@ -327,7 +325,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     const name = asideName(this.#options.path, memberId, clock.wallMillis());
     const former = { clusterId, memberId, log: name };
     const young = { privateKey, incarnation: randomHex(), membership: null, former };
-    await promised<null>((done) => this.#saveIdentity(young, (error) => done(error, null)));
+    await finished((done) => this.#saveIdentity(young, done));
     setLogAside(this.#options.path, former, log);
   }
 
@@ -335,7 +333,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
    * @param fault the reason, one line. */
   async distrust(fault: string): Promise<void> {
     const identity = { ...this.#identity, fault };
-    await promised<null>((done) => this.#saveIdentity(identity, (error) => done(error, null)));
+    await finished((done) => this.#saveIdentity(identity, done));
   }
 
   saveBootstrap(bootstrap: SignedBootstrap, done: Done): void {

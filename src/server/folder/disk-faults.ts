@@ -3,7 +3,7 @@
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
-import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
+import { type DiskError, type Done, isOutOfSpace } from '../../storage/disk/disk.js';
 
 /**
  * Converts a callback of the disk to a promise. It is for starts and stops, not for hot paths.
@@ -21,6 +21,11 @@ export function promised<T>(
       reject(new QuorateError(codeOf(error), message));
     });
   });
+}
+
+/** Like `promised`, for work without a result. */
+export function finished(work: (done: Done) => void, advice = {}): Promise<null> {
+  return promised<null>((done) => work((error) => done(error, null)), advice);
 }
 
 /** Converts an error of `promised` back to an error of the disk. */

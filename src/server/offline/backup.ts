@@ -15,7 +15,7 @@ import type { Machine } from '../../machine/machine.js';
 import { machineVersions } from '../../machine/versions.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { machineSink } from '../../replica/consensus/restore.js';
-import type { DiskError, Done } from '../../storage/disk/disk.js';
+import type { Done } from '../../storage/disk/disk.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import type { BackupAbout } from '../../storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../../storage/offline/backup-reader.js';
@@ -26,7 +26,7 @@ import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { TransferPart } from '../../wire/peer/transfer-position.js';
-import { promised } from '../folder/disk-faults.js';
+import { finished, promised } from '../folder/disk-faults.js';
 import { newHash } from '../folder/snapshots.js';
 
 const readDeps = { disk: new NodeDisk(), checksum: crc32, newHash };
@@ -195,5 +195,5 @@ export function summaryOf(file: string, backup: ReadBackup, machine: Machine): B
 
 /** Runs a step of the disk as a promise, with advice for errors. */
 export function wait(work: (done: Done) => void): Promise<null> {
-  return promised<null>((done) => work((error: DiskError | null) => done(error, null)), advice);
+  return finished(work, advice);
 }

@@ -35,7 +35,7 @@ import { nodeClock } from '../../transport/api/node-clock.js';
 import { peerIdOfKey } from '../../transport/api/peer-key.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { randomHex } from '../folder/bootstrap.js';
-import { promised } from '../folder/disk-faults.js';
+import { finished, promised } from '../folder/disk-faults.js';
 import { lockStopped } from '../folder/folder-access.js';
 import { segmentBytesFor } from '../folder/segment-bytes.js';
 
@@ -107,7 +107,7 @@ async function readSurvivor(path: string, lock: FolderLock): Promise<SurvivorFol
     throw new QuorateError('NOT_MEMBER', message);
   }
   const { clusterId, memberId } = place;
-  await promised<null>((done) => settleLog(disk, path, clusterId, (error) => done(error, null)));
+  await finished((done) => settleLog(disk, path, clusterId, done));
   const directory = `${path}/log`;
   const options = { directory, clusterId, memberId, waitsForDiskSpace: false };
   const opened = await promised<OpenedWal>((done) => openWal(options, walDeps(disk), done));
@@ -220,7 +220,7 @@ export class SurvivorFolder {
     const replaces = replacedBy([lost], this.#survivor.configuration);
     this.#isUsed = true;
     this.#removeAttempts();
-    await promised<null>((done) => {
+    await finished((done) => {
       const order = {
         folder,
         identity: { privateKey, incarnation: identity.incarnation, membership: place },
@@ -230,7 +230,7 @@ export class SurvivorFolder {
         hardState: { term, vote: memberId },
         segmentBytesMax: segmentBytesFor(folder.directory),
       };
-      writeRescued(order, walDeps(folder.disk), (error) => done(error, null));
+      writeRescued(order, walDeps(folder.disk), done);
     });
     const aside = asideFolder(folder.directory, clusterId);
     return { clusterId, index: lastIndex + 1, term, aside };
