@@ -4,9 +4,9 @@
  * a cluster.
  */
 
+import { isVoter, majority } from '../raft/configuration/quorum.js';
 import type { CoreStatus } from '../raft/core.js';
-import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
-import { noMember } from '../raft/types.js';
+import { type Configuration, type MemberId, type MemberInfo, noMember } from '../raft/types.js';
 import type { ClusterStatus, Health, MemberStatus } from '../wire/client/client-messages.js';
 import type { RecordSource } from './gossip/gossip-options.js';
 import { whyNoLeader } from './leader-tracker.js';
@@ -194,7 +194,7 @@ function faultTolerance(
     members.filter(({ health }) => health === 'alive').map(({ memberId }) => memberId),
   );
   const spare = (set: readonly MemberId[]): number =>
-    set.filter((id) => alive.has(id)).length - (Math.floor(set.length / 2) + 1);
+    set.filter((id) => alive.has(id)).length - majority(set.length);
   const least = votersOutgoing.length > 0 ? spare(votersOutgoing) : Number.POSITIVE_INFINITY;
   return Math.max(0, Math.min(spare(voters), least));
 }
@@ -215,10 +215,10 @@ function standbysOf(
 /** A learner that has caught up is a standby. */
 function roleOf(
   id: MemberId,
-  { voters, votersOutgoing }: Configuration,
+  configuration: Configuration,
   standbys: readonly MemberId[],
 ): MemberStatus['role'] {
-  if (voters.includes(id) || votersOutgoing.includes(id)) return 'voter';
+  if (isVoter(configuration, id)) return 'voter';
   return standbys.includes(id) ? 'standby' : 'learner';
 }
 

@@ -507,9 +507,7 @@ class MembershipRequests {
 
   /** Refuses all waiting requests. */
   refuseAll(error: ErrorInfo): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const { answer } of waiting) answer({ ok: false, error });
+    for (const { answer } of this.#waiting.splice(0)) answer({ ok: false, error });
   }
 
   #take(which: (request: Join | Removal) => boolean): Join | Removal | null {

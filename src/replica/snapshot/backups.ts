@@ -15,7 +15,7 @@ import type { Index } from '../../raft/types.js';
 import type { IndexRange } from '../../storage/log/log-store.js';
 import type { SnapshotSource, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
-import { isAllThere, type TransferPlace } from '../../wire/peer/transfer-position.js';
+import { goalOf, isAllThere, type TransferPlace } from '../../wire/peer/transfer-position.js';
 import type { BackupAsked, Outcome } from '../api.js';
 import type { Snapshotter } from './snapshotter.js';
 import {
@@ -143,9 +143,7 @@ export class Backups {
       backup.wanted = index > looked ? [...ranges, { first: looked + 1, last: index }] : ranges;
       backup.source = source;
       this.#deps.log.info({ index, fileBytes: source.fileBytes }, 'a client started a backup');
-      const { waiting } = backup;
-      backup.waiting = [];
-      for (const { answer } of waiting) answer(offerOf(backup.key, source));
+      for (const { answer } of backup.waiting.splice(0)) answer(offerOf(backup.key, source));
     });
   }
 
@@ -197,9 +195,7 @@ export class Backups {
     if (!this.#isOpen(backup)) return;
     this.#backups.delete(backup.key);
     backup.source?.close();
-    const { waiting } = backup;
-    backup.waiting = [];
-    for (const { answer } of waiting) answer({ ok: false, error });
+    for (const { answer } of backup.waiting.splice(0)) answer({ ok: false, error });
   }
 }
 
@@ -233,8 +229,4 @@ function offerOf(transfer: number, source: SnapshotSource): Outcome<Uint8Array> 
   const { header, fileBytes, sha256 } = source;
   const value = encodeTransfer({ type: 'offer', transfer, header, fileBytes, sha256 });
   return { ok: true, value };
-}
-
-function goalOf({ header, fileBytes }: SnapshotSource): { index: Index; fileBytes: number } {
-  return { index: header.base.index, fileBytes };
 }

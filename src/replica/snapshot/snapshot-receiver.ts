@@ -17,9 +17,9 @@ import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import {
+  goalOf,
   isAllThere,
   placeBehind,
-  type TransferGoal,
   type TransferPart,
   type TransferPlace,
 } from '../../wire/peer/transfer-position.js';
@@ -267,8 +267,4 @@ export class SnapshotReceiver {
     this.#taking?.incoming.close();
     this.#taking = null;
   }
-}
-
-function goalOf({ header, fileBytes }: SnapshotOffer): TransferGoal {
-  return { index: header.base.index, fileBytes };
 }

@@ -17,7 +17,12 @@ import type { SnapshotSource, SnapshotStore } from '../../storage/snapshots/snap
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
-import type { TransferGoal, TransferPlace } from '../../wire/peer/transfer-position.js';
+import {
+  goalOf,
+  isAllThere,
+  type TransferGoal,
+  type TransferPlace,
+} from '../../wire/peer/transfer-position.js';
 import type { Refs } from '../consensus/driver.js';
 import { type TransferPart, TransferReader, type TransferSources } from './transfer-reader.js';
 
@@ -145,7 +150,7 @@ export class SnapshotSender {
       this.#sending = { reader, window, place };
     }
     if (this.#progress === null) {
-      const goal = { index: source.header.base.index, fileBytes: source.fileBytes };
+      const goal = goalOf(source);
       log.info({ to: this.#to, ...goal }, 'sending a snapshot');
       this.#progress = new TransferProgress(goal, place, clock);
     }
@@ -161,8 +166,7 @@ export class SnapshotSender {
     const sending = this.#sending;
     if (this.#isOver || this.#isBusy || source === null || sending === null) return;
     const { reader, window, place } = sending;
-    const isLast = place.entriesAfter >= source.header.base.index;
-    if (isLast && place.fileOffset >= source.fileBytes) return;
+    if (isAllThere(place, goalOf(source))) return;
     if (!window.isOpen || !this.#deps.rate.has(1)) return;
     this.#isBusy = true;
     reader.read(place, window.frameBytes, (error, part) => {

@@ -348,9 +348,7 @@ export class Snapshotter {
   }
 
   #disappoint(fault: string): void {
-    const requests = this.#requests;
-    this.#requests = [];
-    for (const { done } of requests) done(fault);
+    for (const { done } of this.#requests.splice(0)) done(fault);
   }
 
   #report(work: Work): void {

@@ -28,7 +28,11 @@ import { beginSnapshot, writeWholeState } from '../../storage/snapshots/snapshot
 import { nodeClock } from '../../transport/api/node-clock.js';
 import { encodeSnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { StateChunks } from '../../wire/log/state-codec.js';
-import { isAllThere, type TransferPart as Part } from '../../wire/peer/transfer-position.js';
+import {
+  goalOf,
+  isAllThere,
+  type TransferPart as Part,
+} from '../../wire/peer/transfer-position.js';
 import { promised } from '../folder/disk-faults.js';
 import { lockStopped } from '../folder/folder-access.js';
 import { newHash, withSnapshots } from '../folder/snapshots.js';
@@ -170,7 +174,7 @@ async function* partsOf(
     clock: nodeClock,
     log: silentLog,
   });
-  const goal = { index: source.header.base.index, fileBytes: source.fileBytes };
+  const goal = goalOf(source);
   let place = { entriesAfter: 0, fileOffset: 0 };
   while (!isAllThere(place, goal)) {
     const part = await new Promise<TransferPart | null>((resolve, reject) => {

@@ -4,6 +4,7 @@
  */
 
 import type { Index } from '../../raft/types.js';
+import type { SnapshotHeader } from '../log/snapshot-codec.js';
 import type { TransferMessage } from './transfer-messages.js';
 
 /** A position: everything before it is there. */
@@ -18,6 +19,11 @@ export interface TransferPlace {
 export interface TransferGoal {
   readonly index: Index;
   readonly fileBytes: number;
+}
+
+/** The end of the transfer of a snapshot. */
+export function goalOf(snapshot: { header: SnapshotHeader; fileBytes: number }): TransferGoal {
+  return { index: snapshot.header.base.index, fileBytes: snapshot.fileBytes };
 }
 
 /** A message that carries a part of the snapshot. */
