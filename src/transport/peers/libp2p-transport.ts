@@ -419,7 +419,7 @@ class LibP2pTransport implements MeasuredTransport {
         if (!path.isOnThisHost) this.#warnIfHidden('it talks to servers on other machines');
         this.#dialler.linked(connection.peer);
         this.#links.of(connection.peer).up(connection);
-        this.#probes.up(connection);
+        this.#probes.settled(connection, null);
         this.#gossip?.opened(libp2pConnection);
       },
       refused: (connection, reason) => {
@@ -464,7 +464,7 @@ class LibP2pTransport implements MeasuredTransport {
     this.#gossip?.ended(libp2pConnection);
     this.#queues.gone(connection.writers);
     this.#log.debug({ peer, reason }, 'connection ended');
-    this.#probes.ended(connection, reason);
+    this.#probes.settled(connection, reason);
     this.#links.find(peer)?.remove(connection);
     this.#links.tidy(peer);
     this.#dialler.lost(peer);

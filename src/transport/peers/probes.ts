@@ -24,10 +24,8 @@ interface ProbeResult {
   readonly handshake: Handshake;
 }
 
-interface Waiting {
-  resolve(result: ProbeResult): void;
-  reject(reason: string): void;
-}
+/** Ends a probe: with null if its connection is up, else with the reason why not. */
+type Waiting = (reason: string | null) => void;
 
 /** See the head of the file. */
 export class Probes {
@@ -55,52 +53,25 @@ export class Probes {
       if (error instanceof QuorateError) throw error;
       throw new QuorateError(probeCode(error), asDialError(address, error).message);
     }
+    const adopted = this.#deps.adopt(connection, address);
+    if (adopted === null) throw fail('the connection closed');
     return new Promise((resolve, reject) => {
-      const peerConnection = this.#deps.adopt(connection, address);
-      if (peerConnection === null) {
-        reject(fail('the connection closed'));
-        return;
-      }
-      const { remoteHandshake } = peerConnection;
-      if (peerConnection.isUp && remoteHandshake !== null) {
-        resolve({ peer: peerConnection.peer, handshake: remoteHandshake });
-        return;
-      }
-      const abort = (): void => reject(fail('no answer in time'));
-      signal.addEventListener('abort', abort, { once: true });
-      const waiting = this.#waiting.get(peerConnection) ?? [];
-      this.#waiting.set(peerConnection, waiting);
-      waiting.push({
-        resolve: (result) => {
-          signal.removeEventListener('abort', abort);
-          resolve(result);
-        },
-        reject: (reason) => {
-          signal.removeEventListener('abort', abort);
-          reject(fail(reason));
-        },
-      });
+      const abort = (): void => end('no answer in time');
+      const end: Waiting = (reason) => {
+        signal.removeEventListener('abort', abort);
+        if (reason !== null) return reject(fail(reason));
+        resolve({ peer: adopted.peer, handshake: adopted.remoteHandshake as Handshake });
+      };
+      if (adopted.isUp) return end(null);
+      signal.addEventListener('abort', abort);
+      this.#waiting.set(adopted, [...(this.#waiting.get(adopted) ?? []), end]);
     });
   }
 
-  /** A connection is up. */
-  up(connection: PeerConnection): void {
-    const handshake = connection.remoteHandshake;
-    if (handshake === null) return;
-    for (const waiting of this.#take(connection)) {
-      waiting.resolve({ peer: connection.peer, handshake });
-    }
-  }
-
-  /** A connection has ended. */
-  ended(connection: PeerConnection, reason: string): void {
-    for (const waiting of this.#take(connection)) waiting.reject(reason);
-  }
-
-  #take(connection: PeerConnection): readonly Waiting[] {
-    const waiting = this.#waiting.get(connection) ?? [];
+  /** A connection is up (`reason` is null), or has ended. */
+  settled(connection: PeerConnection, reason: string | null): void {
+    for (const end of this.#waiting.get(connection) ?? []) end(reason);
     this.#waiting.delete(connection);
-    return waiting;
   }
 }
 
