@@ -21,9 +21,9 @@ import { decodePeerKey } from '../api/peer-key.js';
 import { type CompleteOptions, socketBytesMax } from '../api/transport-options.js';
 import type { ClientAcceptor } from '../clients/client-acceptor.js';
 import { spareLengthErrors } from '../patches/length-decoder.js';
+import { yamuxInit } from '../patches/muxer-bounds.js';
 import { quietLogger } from '../patches/quiet-logger.js';
 import { sharePort } from '../patches/shared-port.js';
-import { yamuxInit } from '../patches/yamux-init.js';
 import type { InboundGate } from './inbound-gate.js';
 import { NegotiationGuard } from './negotiation-guard.js';
 
