@@ -36,7 +36,7 @@ import { peerIdOfKey } from '../../transport/api/peer-key.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { randomHex } from '../folder/bootstrap.js';
 import { finished, promised } from '../folder/disk-faults.js';
-import { lockStopped } from '../folder/folder-access.js';
+import { lockDataFolder } from '../folder/folder-access.js';
 import { segmentBytesFor } from '../folder/segment-bytes.js';
 
 /** The status of another server, as the client library returns it. */
@@ -84,11 +84,7 @@ export interface Rescued {
  * @throws QuorateError when there is none, a server runs on it, or it is damaged.
  */
 export async function openSurvivor(path: string): Promise<SurvivorFolder> {
-  if (!fs.existsSync(`${path}/identity.json`)) {
-    const message = `${path} is not the data folder of a server (data/<SERVER_ID>)`;
-    throw new QuorateError('NOT_FOUND', message);
-  }
-  const lock = await lockStopped(path);
+  const lock = await lockDataFolder(path);
   try {
     return await readSurvivor(path, lock);
   } catch (error) {

@@ -34,7 +34,7 @@ import {
   type TransferPart as Part,
 } from '../../wire/peer/transfer-position.js';
 import { promised } from '../folder/disk-faults.js';
-import { lockStopped } from '../folder/folder-access.js';
+import { lockDataFolder } from '../folder/folder-access.js';
 import { newHash, withSnapshots } from '../folder/snapshots.js';
 import { programVersion } from '../program-version.js';
 import { type BackupSummary, type Reported, saveBackup, wait } from './backup.js';
@@ -53,13 +53,7 @@ export async function saveStopped(
   data: string,
   reported: Reported,
 ): Promise<BackupSummary> {
-  if (!fs.existsSync(`${data}/identity.json`)) {
-    throw new QuorateError(
-      'NOT_FOUND',
-      `${data} is not the data folder of a server (data/<SERVER_ID>)`,
-    );
-  }
-  const lock = await lockStopped(data);
+  const lock = await lockDataFolder(data);
   try {
     const folder = { disk, directory: data, checksum: crc32 };
     const identity = await promised<Identity>((done) => loadIdentity(folder, done));

@@ -34,7 +34,7 @@ import { listSnapshots, snapshotsFolder } from '../../storage/snapshots/snapshot
 import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { promised } from '../folder/disk-faults.js';
-import { lockStopped } from '../folder/folder-access.js';
+import { lockDataFolder } from '../folder/folder-access.js';
 import { newHash } from '../folder/snapshots.js';
 
 export type { Finding } from '../../storage/offline/log-check.js';
@@ -74,12 +74,7 @@ export async function verifyFolder(
   path: string,
   listener: VerifyListener,
 ): Promise<VerifiedFolder> {
-  const names = ['identity.json', 'log', 'bootstrap.json'];
-  if (!names.some((name) => fs.existsSync(`${path}/${name}`))) {
-    const message = `${path} is not the data folder of a server (data/<SERVER_ID>)`;
-    throw new QuorateError('NOT_FOUND', message);
-  }
-  const lock = await lockStopped(path);
+  const lock = await lockDataFolder(path, ['identity.json', 'log', 'bootstrap.json']);
   try {
     return await new Verification(path, listener).run();
   } finally {
