@@ -9,7 +9,6 @@ export interface Rate {
   readonly perSecond: number;
 }
 
-/** See the head of the file. */
 export class TokenBucket {
   readonly #rate: Rate;
   #left: number;

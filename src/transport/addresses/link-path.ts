@@ -10,7 +10,6 @@ import { socketOf } from '../patches/cork.js';
 import { fromMultiaddr } from './addresses.js';
 import { isOnThisHost } from './socket-path.js';
 
-/** See the head of the file. */
 export function linkPath(connection: Connection): LinkPath {
   const remoteAddress = fromMultiaddr(connection.remoteAddr) ?? '';
   return {

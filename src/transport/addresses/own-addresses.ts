@@ -41,7 +41,6 @@ export interface OwnAddressesInit {
   readonly monotonicMillis: () => number;
 }
 
-/** See the head of the file. */
 export class OwnAddresses {
   readonly #init: OwnAddressesInit;
   readonly #advertised: readonly string[];

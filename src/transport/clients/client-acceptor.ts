@@ -50,7 +50,6 @@ export interface ClientAcceptorDeps {
   readonly unknownPeer: (remote: string, reason: string) => void;
 }
 
-/** See the head of the file. */
 export class ClientAcceptor {
   readonly #deps: ClientAcceptorDeps;
   readonly #tls: Server;

@@ -38,7 +38,6 @@ export interface ClientStreamInit {
   ended(stream: SocketClientStream): void;
 }
 
-/** See the head of the file. */
 export class SocketClientStream implements ClientStream {
   readonly clientId: string;
   readonly remoteAddress: string;

@@ -21,7 +21,6 @@ export interface ClientStreamsDeps {
   readonly accepts: () => ((stream: ClientStream) => void) | null;
 }
 
-/** See the head of the file. */
 export class ClientStreams {
   readonly #deps: ClientStreamsDeps;
   readonly #streams = new Set<SocketClientStream>();

@@ -4,7 +4,6 @@
  * with the most items is dropped.
  */
 
-/** See the head of the file. */
 export class FairQueue<Item> {
   readonly #sizeMax: number;
   /** The items of each host. The first host is next. */

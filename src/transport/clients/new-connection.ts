@@ -13,7 +13,6 @@ const firstBytesMax = 16 * 1024;
 /** The protocol of a connection. */
 export type Protocol = 'tls' | 'http' | 'libp2p';
 
-/** See the head of the file. */
 export class NewConnection {
   readonly socket: Socket;
   readonly #recognised: (protocol: Protocol) => void;

@@ -152,7 +152,6 @@ export async function startGossipTopic(node: Libp2p, init: GossipTopicInit): Pro
   return topic;
 }
 
-/** See the head of the file. */
 export class GossipTopic {
   readonly #init: GossipTopicInit;
   readonly #topic: string;

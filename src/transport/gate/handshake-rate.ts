@@ -10,7 +10,6 @@
 /** Size of a bucket, in seconds of its rate. */
 const burstSeconds = 5;
 
-/** See the head of the file. */
 export class HandshakeRate {
   readonly #perSecond: number;
   /** Tokens left for each host. */

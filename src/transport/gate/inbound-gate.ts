@@ -34,7 +34,6 @@ interface KeptPeers {
   misses(host: string): boolean;
 }
 
-/** See the head of the file. */
 export class InboundGate {
   readonly #options: CompleteOptions;
   readonly #log: Log;

@@ -25,7 +25,6 @@ const blocksMax = 2 ** 32 - intervalBytes / blockBytes;
 
 const zeros = new Uint8Array(intervalBytes);
 
-/** See the head of the file. */
 export class Keystream {
   readonly #key: Uint8Array;
   readonly #nonce: Uint8Array;

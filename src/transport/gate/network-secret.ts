@@ -21,7 +21,6 @@ const idDigits = 16;
 const formatLine = '/key/swarm/psk/1.0.0/';
 const baseLine = '/base16/';
 
-/** See the head of the file. */
 export class NetworkSecret {
   #keys: readonly Uint8Array[];
 

@@ -24,7 +24,6 @@ export function opensAgreement(bytes: Uint8Array): boolean {
   return head.every((byte, i) => byte === bytes[i]);
 }
 
-/** See the head of the file. */
 export class NegotiationReader {
   readonly #accepted: readonly string[];
   /** The beginning of an incomplete text. */

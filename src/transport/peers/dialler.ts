@@ -42,7 +42,6 @@ interface Kept {
   linkedAtMillis: number | null;
 }
 
-/** See the head of the file. */
 export class Dialler {
   readonly #deps: DiallerDeps;
   readonly #kept = new Map<PeerId, Kept>();

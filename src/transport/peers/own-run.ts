@@ -6,7 +6,6 @@
 
 import type { Handshake } from '../../wire/peer/handshake.js';
 
-/** See the head of the file. */
 export class OwnRun {
   readonly #word: string | null;
   #wasHeard = false;

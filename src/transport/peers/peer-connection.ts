@@ -105,7 +105,6 @@ export interface PeerConnectionOrigin {
   readonly remoteAddress: string;
 }
 
-/** See the head of the file. */
 export class PeerConnection implements Claimant {
   readonly peer: PeerId;
   readonly origin: PeerConnectionOrigin;

@@ -27,7 +27,6 @@ interface ProbeResult {
 /** Ends a probe: with null if its connection is up, else with the reason why not. */
 type Waiting = (reason: string | null) => void;
 
-/** See the head of the file. */
 export class Probes {
   readonly #deps: ProbesDeps;
   readonly #waiting = new Map<PeerConnection, Waiting[]>();

@@ -16,7 +16,6 @@ const payloadBytes = 12;
 /** The third number before anything was received. */
 const unheard = 0xffff_ffff;
 
-/** See the head of the file. */
 export class RoundTrip {
   readonly #samples: number[] = [];
   #heard: { readonly stamp: number; readonly atMillis: number } | null = null;

@@ -11,7 +11,6 @@
 /** What to do after a tick. */
 export type LivenessVerdict = 'quiet' | 'speak' | 'dead';
 
-/** See the head of the file. */
 export class Liveness {
   readonly #speakMillis: number;
   readonly #silenceMillisMax: number;

@@ -52,7 +52,6 @@ export interface WriterEvents {
   failed(reason: string): void;
 }
 
-/** See the head of the file. */
 export class StreamWriter {
   readonly #rules: QueueRules;
   readonly #flusher: TurnFlusher;
