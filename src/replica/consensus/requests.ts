@@ -15,8 +15,7 @@ import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import type { Usage } from '../../base/usage.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { Entry, Index, MemberId, Term } from '../../raft/types.js';
-import { noMember } from '../../raft/types.js';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
@@ -194,16 +193,18 @@ export class Requests {
     this.#answerApplying(() => true);
     for (const request of this.#proposed.values()) request.answer({ ok: false, error });
     this.#proposed.clear();
-    this.#refuseHeld(() => error);
+    for (const request of this.#takeHeld()) request.answer({ ok: false, error });
   }
 
   // ---- events from the core ----
 
-  accepted(ref: number, index: Index, term: Term): void {
+  /** The core put a proposal into the log. @returns false: it is none of these requests. */
+  accepted(ref: number, index: Index, term: Term): boolean {
     const request = this.#proposed.get(ref);
-    if (request === undefined) return;
+    if (request === undefined) return false;
     this.#proposed.delete(ref);
     this.#inLog.set(index, { term, answer: request.answer });
+    return true;
   }
 
   /** The core rejected a proposal. It is not in the log, so it may be sent to another leader. */
@@ -263,10 +264,7 @@ export class Requests {
   /** Sends the held requests, if a leader is known. */
   releaseHeld(): void {
     if (this.#held.length === 0 || this.#leader === noMember) return;
-    const held = this.#held;
-    this.#held = [];
-    this.#heldBytes = 0;
-    for (const request of held) this.#route(request);
+    for (const request of this.#takeHeld()) this.#route(request);
   }
 
   /** Once a tick: ends requests that have waited too long. */
@@ -388,18 +386,13 @@ export class Requests {
       return request.answer({ ok: false, error: this.#port.noLeader() });
     }
     this.#heldBytes += request.command.length;
-    this.#held.push({
-      command: request.command,
-      answer: request.answer,
-      holdUntil: request.holdUntil,
-    });
+    const { command, answer, holdUntil } = request;
+    this.#held.push({ command, answer, holdUntil });
   }
 
-  #refuseHeld(error: () => ErrorInfo): void {
-    const held = this.#held;
-    this.#held = [];
+  #takeHeld(): readonly Request[] {
     this.#heldBytes = 0;
-    for (const request of held) request.answer({ ok: false, error: error() });
+    return this.#held.splice(0);
   }
 
   #failInLog(): void {

@@ -35,8 +35,8 @@ import { nodeClock } from '../../transport/api/node-clock.js';
 import { peerIdOfKey } from '../../transport/api/peer-key.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { randomHex } from '../folder/bootstrap.js';
-import { promised } from '../folder/disk-faults.js';
-import { lockStopped } from '../folder/folder-access.js';
+import { finished, promised } from '../folder/disk-faults.js';
+import { lockDataFolder } from '../folder/folder-access.js';
 import { segmentBytesFor } from '../folder/segment-bytes.js';
 
 /** The status of another server, as the client library returns it. */
@@ -84,11 +84,7 @@ export interface Rescued {
  * @throws QuorateError when there is none, a server runs on it, or it is damaged.
  */
 export async function openSurvivor(path: string): Promise<SurvivorFolder> {
-  if (!fs.existsSync(`${path}/identity.json`)) {
-    const message = `${path} is not the data folder of a server (data/<SERVER_ID>)`;
-    throw new QuorateError('NOT_FOUND', message);
-  }
-  const lock = await lockStopped(path);
+  const lock = await lockDataFolder(path);
   try {
     return await readSurvivor(path, lock);
   } catch (error) {
@@ -107,7 +103,7 @@ async function readSurvivor(path: string, lock: FolderLock): Promise<SurvivorFol
     throw new QuorateError('NOT_MEMBER', message);
   }
   const { clusterId, memberId } = place;
-  await promised<null>((done) => settleLog(disk, path, clusterId, (error) => done(error, null)));
+  await finished((done) => settleLog(disk, path, clusterId, done));
   const directory = `${path}/log`;
   const options = { directory, clusterId, memberId, waitsForDiskSpace: false };
   const opened = await promised<OpenedWal>((done) => openWal(options, walDeps(disk), done));
@@ -220,7 +216,7 @@ export class SurvivorFolder {
     const replaces = replacedBy([lost], this.#survivor.configuration);
     this.#isUsed = true;
     this.#removeAttempts();
-    await promised<null>((done) => {
+    await finished((done) => {
       const order = {
         folder,
         identity: { privateKey, incarnation: identity.incarnation, membership: place },
@@ -230,7 +226,7 @@ export class SurvivorFolder {
         hardState: { term, vote: memberId },
         segmentBytesMax: segmentBytesFor(folder.directory),
       };
-      writeRescued(order, walDeps(folder.disk), (error) => done(error, null));
+      writeRescued(order, walDeps(folder.disk), done);
     });
     const aside = asideFolder(folder.directory, clusterId);
     return { clusterId, index: lastIndex + 1, term, aside };

@@ -28,9 +28,13 @@ import { beginSnapshot, writeWholeState } from '../../storage/snapshots/snapshot
 import { nodeClock } from '../../transport/api/node-clock.js';
 import { encodeSnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { StateChunks } from '../../wire/log/state-codec.js';
-import { isAllThere, type TransferPart as Part } from '../../wire/peer/transfer-position.js';
+import {
+  goalOf,
+  isAllThere,
+  type TransferPart as Part,
+} from '../../wire/peer/transfer-position.js';
 import { promised } from '../folder/disk-faults.js';
-import { lockStopped } from '../folder/folder-access.js';
+import { lockDataFolder } from '../folder/folder-access.js';
 import { newHash, withSnapshots } from '../folder/snapshots.js';
 import { programVersion } from '../program-version.js';
 import { type BackupSummary, type Reported, saveBackup, wait } from './backup.js';
@@ -49,13 +53,7 @@ export async function saveStopped(
   data: string,
   reported: Reported,
 ): Promise<BackupSummary> {
-  if (!fs.existsSync(`${data}/identity.json`)) {
-    throw new QuorateError(
-      'NOT_FOUND',
-      `${data} is not the data folder of a server (data/<SERVER_ID>)`,
-    );
-  }
-  const lock = await lockStopped(data);
+  const lock = await lockDataFolder(data);
   try {
     const folder = { disk, directory: data, checksum: crc32 };
     const identity = await promised<Identity>((done) => loadIdentity(folder, done));
@@ -170,7 +168,7 @@ async function* partsOf(
     clock: nodeClock,
     log: silentLog,
   });
-  const goal = { index: source.header.base.index, fileBytes: source.fileBytes };
+  const goal = goalOf(source);
   let place = { entriesAfter: 0, fileOffset: 0 };
   while (!isAllThere(place, goal)) {
     const part = await new Promise<TransferPart | null>((resolve, reject) => {

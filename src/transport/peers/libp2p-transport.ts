@@ -24,8 +24,7 @@ import { addressesBeyondHost } from '../../wire/bytes/beyond-host.js';
 import { fromMultiaddr, resolveAddresses, resolveHost } from '../addresses/addresses.js';
 import { dialHappyEyeballs } from '../addresses/happy-eyeballs.js';
 import { linkPath } from '../addresses/link-path.js';
-import { OwnAddresses } from '../addresses/own-addresses.js';
-import { routedHosts } from '../addresses/routed-hosts.js';
+import { OwnAddresses, routedHosts } from '../addresses/own-addresses.js';
 import { ownHostOf } from '../addresses/socket-path.js';
 import { dialFault } from '../api/dial-fault.js';
 import { hiddenListener, listenFault } from '../api/listen-fault.js';
@@ -53,12 +52,12 @@ import type { LocalDiscovery } from '../discovery/mdns.js';
 import { InboundGate } from '../gate/inbound-gate.js';
 import { createServerNode, stopServerNode } from '../gate/libp2p-node.js';
 import { corkConnection, socketOf } from '../patches/cork.js';
-import { ChannelUsage, type MeasuredTransport } from '../streams/queue-usage.js';
-import { TurnFlusher } from '../streams/turn-flusher.js';
+import { ChannelUsage, type MeasuredTransport } from '../streams/send-queues.js';
+import { TurnFlusher } from '../streams/stream-writer.js';
 import { Dialler } from './dialler.js';
 import { OwnRun } from './own-run.js';
 import { PeerConnection, type PeerConnectionEvents } from './peer-connection.js';
-import { PeerLinks } from './peer-links.js';
+import { PeerLinks } from './peer-link.js';
 import { Probes } from './probes.js';
 
 /** Dependencies of the transport besides the network. */
@@ -251,7 +250,7 @@ class LibP2pTransport implements MeasuredTransport {
   }
 
   send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean {
-    const isTaken = this.#links.find(peer)?.send(channel, frames) ?? false;
+    const isTaken = this.#links.find(peer)?.current?.send(channel, frames) ?? false;
     if (isTaken && channel === 'gossip') this.#gossipCount.add(frames);
     return isTaken;
   }
@@ -419,7 +418,7 @@ class LibP2pTransport implements MeasuredTransport {
         if (!path.isOnThisHost) this.#warnIfHidden('it talks to servers on other machines');
         this.#dialler.linked(connection.peer);
         this.#links.of(connection.peer).up(connection);
-        this.#probes.up(connection);
+        this.#probes.settled(connection, null);
         this.#gossip?.opened(libp2pConnection);
       },
       refused: (connection, reason) => {
@@ -464,7 +463,7 @@ class LibP2pTransport implements MeasuredTransport {
     this.#gossip?.ended(libp2pConnection);
     this.#queues.gone(connection.writers);
     this.#log.debug({ peer, reason }, 'connection ended');
-    this.#probes.ended(connection, reason);
+    this.#probes.settled(connection, reason);
     this.#links.find(peer)?.remove(connection);
     this.#links.tidy(peer);
     this.#dialler.lost(peer);
