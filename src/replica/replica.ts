@@ -161,7 +161,7 @@ export class Replica implements ReplicaApi, UsageSource {
       log,
       ownKeyAt,
     });
-    this.#lost = new LostMembers({ clock, transport, peers, gossip });
+    this.#lost = new LostMembers({ clock, transport, peers, gossip, seeds: options.seeds });
     this.#control = this.#makeControl();
     this.#leaders = new LeaderTracker({ clock, log });
     this.#clones = new CloneAlarm({

@@ -74,6 +74,15 @@ export const bootstrapMutants: readonly Mutant[] = [
     why: 'a machine that was taken out for another purpose joins its old cluster again',
   },
   {
+    name: 'peers-are-not-searched',
+    traps: [],
+    file: 'src/replica/join/lost-members.ts',
+    from: 'isLong ? seeds : []',
+    to: '[]',
+    killer: { file: lost, test: 'lost its address too' },
+    why: 'a first server whose machine was replaced creates a second cluster under its old name',
+  },
+  {
     name: 'neighbours-count-beside-peers',
     traps: [],
     file: 'src/replica/join/cluster-formation.ts',

@@ -24,6 +24,7 @@ class Stage {
   readonly network = new MemoryNetwork({ clock: this.clock, latencyMillis: 1 });
   readonly lost: LostMembers;
   readonly dials: string[] = [];
+  readonly seeds: string[] = [];
   readonly #peers: Peers;
   readonly #member: Member;
   readonly #transport: Transport;
@@ -62,6 +63,7 @@ class Stage {
       transport,
       peers: this.#peers,
       gossip: noGossip,
+      seeds: this.seeds,
     });
   }
 
@@ -98,6 +100,10 @@ class Stage {
     const requester = await this.joiningServer(address, name);
     requester.keep('self', this.#transport.addresses());
     await this.clock.pass(20);
+    return this.missed(requester);
+  }
+
+  missed(requester: Transport): Promise<Missed> {
     return this.clock.until(this.lost.whereMissed(this.#member, requester.self));
   }
 }
@@ -135,6 +141,17 @@ test('a server is found as soon where one of another cluster answered until then
   const joiningServer = await stage.joiningServer(address);
   await stage.pass(520);
   assert.ok(joiningServer.isLinked('self'));
+});
+
+test('a server that lost its address too is found where PEERS lead', async () => {
+  const stage = new Stage();
+  stage.seeds.push('server1.test:5555');
+  await stage.start();
+  await stage.pass(2000);
+  const joiningServer = await stage.joiningServer('server1.test:5555');
+  await stage.pass(620);
+  assert.ok(joiningServer.isLinked('self'));
+  assert.is(await stage.missed(joiningServer), 'elsewhere');
 });
 
 const rows: readonly (readonly [why: string, lostAt: string, requester: string, Missed])[] = [

@@ -3,7 +3,7 @@
  * were last seen, and talks to any server that answers. A server that lost its disk has a new key,
  * so the transport, which keeps links by key, never finds it. Such a server looks for its cluster
  * for only about a second before it creates another one (cluster-discovery.ts), so the members must
- * find it in that time.
+ * find it in that time. They also dial their PEERS: a name there may lead to its new address.
  *
  * Members also answer such a server whether they miss it. They do not compare addresses as text,
  * because many machines have the same ones (127.0.0.1, 172.17.0.1). Instead they dial the address,
@@ -17,6 +17,7 @@ import type { PeerId, Transport } from '../../transport/api/transport.js';
 import type { Member } from '../member.js';
 import type { HealthSource } from '../membership/membership-runner.js';
 import type { Peers } from '../peers.js';
+import { isOwnKey } from './peer-rediscovery.js';
 
 /** The time between two dials of an address, milliseconds, whatever answered there. A server that
  * lost its disk looks for its cluster for only about a second. Just before, the end of its old
@@ -35,6 +36,10 @@ const dialMillisMax = 2000;
 /** How long dials may take while a server waits for the answer, milliseconds. */
 const answerMillisMax = 1000;
 
+/** After this time without a member, PEERS are dialled too, milliseconds. Most of them lead to live
+ * members, which are busy with an election at first. */
+const seedsAfterMillis = 1000;
+
 /** The most evicted servers that are looked for. */
 const evictedMax = 8;
 
@@ -43,6 +48,8 @@ export interface LostMembersDeps {
   readonly transport: Transport;
   readonly peers: Peers;
   readonly gossip: HealthSource;
+  /** Addresses given by the operator, `host:port`. */
+  readonly seeds: readonly string[];
 }
 
 /** The parts of a member that the search reads. */
@@ -65,21 +72,22 @@ export class LostMembers {
 
   /** Once a tick. */
   ticked(member: Seeking): void {
-    const { clock, transport, peers } = this.#deps;
+    const { clock, peers, seeds } = this.#deps;
     const now = clock.monotonicMillis();
     if (now - this.#lookedAt < lookMillis) return;
     this.#lookedAt = now;
     // Evicted servers are no members any more: it is enough if the leader looks for them.
     const isLeader = member.core.status().role === 'leader';
     const lost = [...peers.lost(), ...(isLeader ? evicted(member) : [])];
-    const addresses = this.#addressesOf(lost);
+    const isLong = lost.some(({ peerId }) => peers.silentForMillis(peerId) >= seedsAfterMillis);
+    const addresses = this.#addressesOf(lost, isLong ? seeds : []);
     this.#forgetBut(addresses);
     let next: string | null = null;
     let since = now;
     for (const address of addresses) {
       const answerer = this.#answerers.get(address);
       const dueAt = this.#notBefore.get(address) ?? 0;
-      if (dueAt > since || (answerer !== undefined && transport.isLinked(answerer))) continue;
+      if (dueAt > since || (answerer !== undefined && this.#isPresent(answerer))) continue;
       next = address;
       since = dueAt;
     }
@@ -91,14 +99,12 @@ export class LostMembers {
   /** Where this server's cluster misses a server with the name of `requester`, a linked server
    * without a cluster. */
   whereMissed(member: Seeking, requester: PeerId): Promise<Missed> {
-    const { transport, peers } = this.#deps;
-    const name = peers.peerHandshake(requester)?.name;
+    const name = this.#deps.peers.peerHandshake(requester)?.name;
     if (name === undefined) return Promise.resolve('nowhere');
     const { members } = member.core.status().configuration;
     // It was admitted, but did not receive the answer.
     if (members.some(({ peerId }) => peerId === requester)) return Promise.resolve('here');
-    const isPresent = ({ peerId }: Lost): boolean =>
-      peerId === transport.self || transport.isLinked(peerId);
+    const isPresent = ({ peerId }: Lost): boolean => this.#isPresent(peerId);
     const lost = [...members, ...evicted(member)].filter((one) => one.name === name);
     if (lost.length === 0 || lost.some(isPresent)) return Promise.resolve('nowhere');
     const addresses = [...this.#addressesOf(lost)];
@@ -128,9 +134,20 @@ export class LostMembers {
     return !areOfThisMachine || isHere(peers.remoteAddressOf(requester));
   }
 
-  #addressesOf(lost: readonly Pick<Lost, 'peerId'>[]): ReadonlySet<string> {
+  #isPresent(peer: PeerId): boolean {
+    const { transport } = this.#deps;
+    return peer === transport.self || transport.isLinked(peer);
+  }
+
+  #addressesOf(
+    lost: readonly Pick<Lost, 'peerId'>[],
+    more: readonly string[] = [],
+  ): ReadonlySet<string> {
     const { transport, peers } = this.#deps;
-    const addresses = new Set(lost.flatMap(({ peerId }) => peers.addressesOf(peerId)));
+    const addresses = new Set([
+      ...lost.flatMap(({ peerId }) => peers.addressesOf(peerId)),
+      ...more,
+    ]);
     for (const own of transport.addresses()) addresses.delete(own);
     return addresses;
   }
@@ -151,7 +168,8 @@ export class LostMembers {
       const { peer } = await transport.probe(address, giveUp.signal);
       this.#answerers.set(address, peer);
       return peer;
-    } catch {
+    } catch (error) {
+      if (isOwnKey(error)) this.#answerers.set(address, transport.self);
       return null;
     } finally {
       timer.cancel();
