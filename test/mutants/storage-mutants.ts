@@ -302,4 +302,13 @@ export const storageMutants: readonly Mutant[] = [
     killer: { file: 'storage/full-disk.test.ts', test: 'is closed at once' },
     why: 'a server whose disk is full never stops',
   },
+  {
+    name: 'no-mark-after-a-crash',
+    traps: [],
+    file: running,
+    from: 'this.#needsMark = start.needsMark;',
+    to: 'this.#needsMark = false;',
+    killer: { file: 'storage/wal-damage.test.ts', test: 'a vote that a crash left unproven' },
+    why: 'a vote that is damaged long after a crash counts as torn, and the server votes again',
+  },
 ];

@@ -190,6 +190,8 @@ export class LogImage {
   termRuns: TermRun[] = [];
   configurations: ConfigurationAt[] = [];
   readonly index = new LogIndex(0);
+  /** The last batch has contents, and so no later batch proves that they were on disk. */
+  needsMark = false;
   readonly #isCompacted: boolean;
   /** The index of the first entry read is known. */
   #isPlaced = false;
@@ -215,6 +217,7 @@ export class LogImage {
 
   #add(bytes: Uint8Array, batch: FoundBatch): string | null {
     const sections = decodeSections(bytes, batch.payloadStart, batch.payloadEnd);
+    this.needsMark = batch.payloadEnd > batch.payloadStart && !sections.cleanStop;
     if (sections.base !== null) {
       if (this.#isPlaced) return 'a second base record';
       this.base ??= sections.base;

@@ -52,6 +52,8 @@ export interface WalStart {
   readonly nextSequence: number;
   readonly hasSpare: boolean;
   readonly hasReserve: boolean;
+  /** An earlier process wrote the newest batch, and may have ended before it marked it. */
+  readonly needsMark: boolean;
 }
 
 /** The log of one member. */
@@ -87,7 +89,7 @@ export class RunningWal implements LogStore {
   #isDead = false;
   #closing: (() => void) | null = null;
   /** No later batch proves yet that the newest one is on disk. */
-  #needsMark = false;
+  #needsMark: boolean;
   #markTimer: Timer | null = null;
   /** The newest batch marks a clean stop. */
   #isStopWritten = false;
@@ -117,7 +119,9 @@ export class RunningWal implements LogStore {
     this.#space = new DiskSpaceGuard(options, { disk, clock: deps.clock, stuck, failed }, files);
     this.#builder = new WriteBuilder(checksum);
     this.#timer = new WriteTimer(deps.clock);
+    this.#needsMark = start.needsMark;
     this.#maybePrepareSpare();
+    this.#maybeArmMark();
   }
 
   append(batch: LogBatch, done: () => void): void {

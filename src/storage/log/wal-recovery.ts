@@ -38,6 +38,8 @@ export interface RecoveredFiles {
   readonly hasSpare: boolean;
   /** The reserve exists, and is as long as a segment. */
   readonly hasReserve: boolean;
+  /** The last batch is no mark. Until one follows, damage to it would look like a torn tail. */
+  readonly needsMark: boolean;
   /** Bytes of the torn tail that was cut. */
   readonly tornBytes: number;
 }
@@ -198,7 +200,8 @@ function putInOrder(order: Order, done: RecoveryDone): void {
     if (error !== null) return done(error, null);
     const { segmentId } = last;
     const found = { segmentId, end, nextSequence, hasSpare, hasReserve, tornBytes };
-    done(null, { image: walk.image, manifest, ...found });
+    const needsMark = order.made === null && walk.image.needsMark;
+    done(null, { image: walk.image, manifest, needsMark, ...found });
   });
 }
 
