@@ -13,6 +13,7 @@ import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../src/base/errors.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { lockFolder } from '../../src/storage/folder/folder-lock.js';
 import { quorate } from './commands.js';
 import { recordsAt, type ServerProcess, Servers, statusAt, within } from './servers.js';
 
@@ -102,6 +103,38 @@ test('the only voter refuses writes while its disk is full, and takes them again
     const lost = acknowledged.filter((number) => !numbers.has(String(number).padStart(8, '0')));
     assert.equal(lost, []);
     assert.is(count(server, 'the disk is full'), 2, 'once in each life');
+  } finally {
+    for (const server of servers.all) await server.kill();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
+
+test('a server starts again on a disk that is full to the last block', async () => {
+  const servers = new Servers();
+  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '24m');
+  if (disk === null) return servers.stopAll();
+  try {
+    const server = await servers.place('small');
+    await servers.start(server);
+    await (await servers.client()).append('kept');
+    await server.kill();
+    // As the server makes it after some seconds.
+    const reserve = `${server.data}/log/reserve`;
+    const { size } = fs.statSync(`${server.data}/log/000000000001.wal`);
+    fs.writeFileSync(reserve, new Uint8Array(size));
+    const running = await lockFolder(server.data);
+    const fill = (name: string) => () => {
+      fs.writeFileSync(`${server.data}/${name}`, new Uint8Array(24 * mebibyte));
+    };
+    assert.throws(fill('other'), /ENOSPC/);
+    assert.match(await lockFolder(server.data, { reserve }).then(String, String), /is in use/);
+    assert.ok(fs.existsSync(reserve), 'the reserve of a running server was deleted');
+    running.release();
+    assert.throws(fill('more'), /ENOSPC/);
+    await servers.start(server);
+    await servers.leader();
+    assert.equal(await recordsAt(server.address), ['kept']);
   } finally {
     for (const server of servers.all) await server.kill();
     disk.unmount();

@@ -35,6 +35,7 @@ import {
   saveIdentity,
 } from '../../storage/folder/folder-files.js';
 import type { FolderLock } from '../../storage/folder/folder-lock.js';
+import { reserveName } from '../../storage/log/disk-space-guard.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/wal.js';
 import type { WalDeps, WalOptions } from '../../storage/log/wal-options.js';
 import { settleLog } from '../../storage/offline/rescue.js';
@@ -84,6 +85,7 @@ export async function openDataFolder(
   const { log, fatal } = deps;
   const lock = await takeLock(path, {
     lost: fatal,
+    reserve: `${path}/log/${reserveName}`,
     watching: (holder) => {
       const event = 'waiting a few seconds: another process may still use the data folder';
       log.info({ holder }, event);

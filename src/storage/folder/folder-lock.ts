@@ -29,6 +29,7 @@ import * as net from 'node:net';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
+import { isOutOfSpace } from '../disk/disk.js';
 
 /** A lock that is held until `release`, or the end of the process. */
 export interface FolderLock {
@@ -43,6 +44,9 @@ export interface FolderLockOptions {
   readonly lost?: (reason: string) => void;
   /** Called before a check of several seconds whether the holder still runs. @default no call */
   readonly watching?: (holder: string) => void;
+  /** A file that may be deleted if the disk has no space for the lock, and no process holds the
+   * folder. @default none */
+  readonly reserve?: string;
   /** A holder that does not renew its file for this time has ended, milliseconds. File servers and
    * busy machines may pause for seconds. @default 8000 */
   readonly silenceMillisMax?: number;
@@ -87,21 +91,39 @@ export async function lockFolder(
   folder: string,
   options: FolderLockOptions = {},
 ): Promise<FolderLock> {
-  const claim = new OwnClaim(folder);
   try {
-    await claim.make();
-    const holder = await enterClaim(new Place(folder, options), claim.id);
-    if (holder !== null) {
-      throw new QuorateError('CONFLICT', `data folder ${folder} is in use by ${holder}`);
-    }
+    const claim = await takeClaim(folder, options).catch(async (error) => {
+      const { reserve } = options;
+      if (reserve === undefined || !isOutOfSpace(error)) throw error;
+      // The reserve of a running server must stay.
+      refuseHeld(folder, await removeDead(new Place(folder, options)));
+      await rm(reserve, { force: true });
+      return await takeClaim(folder, options);
+    });
+    claim.hold(options.lost ?? (() => {}));
+    await removeAbandoned(folder);
+    return claim;
   } catch (error) {
-    claim.release();
     if (error instanceof QuorateError) throw error;
     throw new QuorateError('DISK_FAILED', `cannot lock ${folder}: ${(error as Error).message}`);
   }
-  claim.hold(options.lost ?? (() => {}));
-  await removeAbandoned(folder);
-  return claim;
+}
+
+async function takeClaim(folder: string, options: FolderLockOptions): Promise<OwnClaim> {
+  const claim = new OwnClaim(folder);
+  try {
+    await claim.make();
+    refuseHeld(folder, await enterClaim(new Place(folder, options), claim.id));
+    return claim;
+  } catch (error) {
+    claim.release();
+    throw error;
+  }
+}
+
+function refuseHeld(folder: string, holder: string | null): void {
+  if (holder === null) return;
+  throw new QuorateError('CONFLICT', `data folder ${folder} is in use by ${holder}`);
 }
 
 /** The claim of this process. */
@@ -412,11 +434,18 @@ export interface ClaimPlace {
  */
 export async function enterClaim(place: ClaimPlace, claim: string): Promise<string | null> {
   while (!(await place.enter(claim))) {
-    for (const other of await place.list()) {
-      const holder = await place.holder(other);
-      if (holder !== null) return holder;
-      await place.remove(other);
-    }
+    const holder = await removeDead(place);
+    if (holder !== null) return holder;
+  }
+  return null;
+}
+
+/** Removes the claims whose owners have ended. @returns null, or the process that still runs. */
+async function removeDead(place: ClaimPlace): Promise<string | null> {
+  for (const other of await place.list()) {
+    const holder = await place.holder(other);
+    if (holder !== null) return holder;
+    await place.remove(other);
   }
   return null;
 }
