@@ -1,6 +1,6 @@
 /**
  * Addresses may be names, and a name may come to mean another machine: it is resolved at every dial
- * of a kept peer and at every probe, with nothing remembered.
+ * of a kept peer and at every probe, and only a slow answer is remembered.
  */
 
 import type { LookupAddress } from 'node:dns';
@@ -8,6 +8,7 @@ import resolver from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { resolveHost } from '../../src/transport/addresses/addresses.js';
 import { generatePeerKey } from '../../src/transport/api/peer-key.js';
 import type { Transport } from '../../src/transport/api/transport.js';
 import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
@@ -23,6 +24,7 @@ const real = resolver.lookup;
 
 async function lookup(name: string): Promise<LookupAddress[]> {
   asked += 1;
+  if (name === 'slow.test') await new Promise((resolve) => setTimeout(resolve, 1050));
   const addresses = names.get(name);
   if (addresses === undefined) throw Object.assign(new Error(name), { code: 'ENOTFOUND' });
   return addresses.map((address) => ({ address, family: 4 }));
@@ -120,6 +122,23 @@ test('a probe asks each time', async () => {
     assert.is(await within(probe(), 'the second'), c.transport.self);
   } finally {
     await within(Promise.all([a, b, c].map((one) => one.transport.stop())), 'stop');
+  }
+});
+
+test('an answer that comes after its probe has ended serves the next one', async () => {
+  const a = await start('a', { host: '127.0.0.1', port: 0 });
+  const b = await start('b', { host: '127.0.0.1', port: 0 });
+  names.set('slow.test', ['127.0.0.1']);
+  const probe = (millis: number) =>
+    a.transport.probe(`slow.test:${portOf(b.transport)}`, AbortSignal.timeout(millis));
+  try {
+    const before = asked;
+    assert.match(await probe(10).then(String, String), /no answer in time/);
+    await within(resolveHost('slow.test'), 'the answer');
+    assert.is((await within(probe(4000), 'the next probe')).peer, b.transport.self);
+    assert.is(asked, before + 1);
+  } finally {
+    await within(Promise.all([a.transport.stop(), b.transport.stop()]), 'stop');
   }
 });
 

@@ -4,11 +4,11 @@
  * decides which addresses are sent to whom (wire/bytes/beyond-host).
  */
 
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { QuorateError } from '../../base/errors.js';
 import { formatAddress, parseAddress } from '../../wire/bytes/addresses.js';
+import { lookUp } from './names.js';
 import { plainHost } from './socket-path.js';
 
 /** A numeric host and a port as a TCP multiaddr. */
@@ -31,7 +31,7 @@ export function fromMultiaddr(address: Multiaddr): string | null {
 export async function resolveHost(host: string): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
   try {
-    const found = await lookup(host, { all: true, verbatim: true });
+    const found = await lookUp(host);
     return [...new Set(found.map((entry) => entry.address))];
   } catch (error) {
     throw unresolved(host, error);

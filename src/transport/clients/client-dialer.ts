@@ -9,6 +9,7 @@ import { connect, createSecureContext, type SecureContext, type TLSSocket } from
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { type Address, parseAddress } from '../../wire/bytes/addresses.js';
+import { socketLookup } from '../addresses/names.js';
 import { asDialError, tlsFault } from '../api/dial-fault.js';
 import type { ClientDialer, ClientStream } from '../api/transport.js';
 import { tickMillis } from '../api/transport-options.js';
@@ -45,7 +46,12 @@ const stopMillisMax = 1000;
 
 /** Options of `net.connect`, which are missing in the types of `tls.connect`. If a name has several
  * addresses, the next one is tried after half a second. */
-const socketOptions: object = { noDelay: true, autoSelectFamilyAttemptTimeout: 500 };
+const socketOptions: object = {
+  noDelay: true,
+  lookup: socketLookup,
+  autoSelectFamily: true,
+  autoSelectFamilyAttemptTimeout: 500,
+};
 
 /** It has no certificate authorities, so no certificate is ever accepted. Made once, because it
  * takes long. */
