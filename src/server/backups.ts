@@ -32,6 +32,10 @@ const lookMillis = 3000;
  * milliseconds. Most backups take less. */
 const turnMillis = 600_000;
 
+/** An incomplete file that was begun within this time may be the work of another server that shares
+ * the folder, milliseconds. No backup takes a day. */
+const abandonedMillis = 86_400_000;
+
 /** The schedule. */
 export interface BackupPlan {
   readonly everyMillis: number;
@@ -130,7 +134,10 @@ export class Backups {
     const all = await this.#files();
     // Names from the future are from a clock that was wrong: they go first.
     const byAge = [...all.filter((name) => name > saved), ...all.filter((name) => name <= saved)];
-    const old = [...byAge.slice(0, -keep), ...(await this.#files(temporarySuffix))];
+    const abandoned = (await this.#files(temporarySuffix)).filter((name) => {
+      return Math.abs(timeOf(saved) - timeOf(name)) > abandonedMillis;
+    });
+    const old = [...byAge.slice(0, -keep), ...abandoned];
     if (old.length === 0) return;
     await execute('rm', ['-f', '--', ...old.map((name) => path.join(directory, name))]);
   }

@@ -92,6 +92,14 @@ test('the leader takes one each time, and keeps so many', async () => {
   assert.is(again.lastAt, stage.servers[0]?.lastAt);
 });
 
+test('the unfinished file of another server in the same folder stays', async () => {
+  const stage = new Stage('shared');
+  const unfinished = 'c-beefcafe-20231114T220000Z.backup.tmp';
+  fs.writeFileSync(path.join(stage.folder(1), unfinished), '');
+  await stage.pass(3 * minuteMillis);
+  assert.equal(stage.files(1), [unfinished, 'c-beefcafe-20231114T221620Z.backup']);
+});
+
 test('another leader goes on with the same schedule', async () => {
   const stage = new Stage('next');
   await stage.pass(30 * minuteMillis);
