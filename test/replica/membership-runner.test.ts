@@ -34,6 +34,9 @@ class Stage {
   readonly proposed: string[] = [];
   readonly said: string[] = [];
   readonly silent = new Set<MemberId>();
+  /** Members that have received nothing. */
+  readonly stalled = new Set<MemberId>();
+  readonly full = new Set<string>();
   readonly updates = new Map<string, GossipStatus>();
   readonly transfers: number[] = [];
   policy = defaultPolicy;
@@ -65,6 +68,7 @@ class Stage {
       gossip: {
         health: (peerId) => this.updates.get(peerId) ?? alive,
         localHealthGood: () => this.localHealthGood,
+        isDiskFull: (peerId) => this.full.has(peerId),
       },
       tombstones: () => [{ name: 'gone', removedAtIndex: 42 }],
     });
@@ -106,7 +110,7 @@ class Stage {
     const others = this.#configuration.members.filter(({ id }) => id !== 1);
     const progress = others.map(({ id }): [MemberId, unknown] => [
       id,
-      { match: this.#index, recentlyActive: !this.silent.has(id) },
+      { match: this.stalled.has(id) ? 0 : this.#index, recentlyActive: !this.silent.has(id) },
     ]);
     return {
       term: 2,
@@ -302,6 +306,21 @@ test('every request is answered once when the leader goes', () => {
   stage.runner.stop({ code: 'STOPPING', message: 'the server is stopping' });
   stage.pass(30_000);
   assert.equal(reported, ['LEADER_CHANGED', 'LEADER_CHANGED']);
+});
+
+test('a learner with a full disk is not evicted as stuck, and keeps no server out', () => {
+  const stage = new Stage([1, 2, 3], [4]);
+  stage.policy = { ...defaultPolicy, stuckAfterMillis: 10_000, learnersCatchingUpMax: 1 };
+  stage.stalled.add(4);
+  stage.full.add('p4');
+  stage.pass(30_000);
+  stage.runner.join({ peerId: 'p5', incarnation: 'i5', name: 's5' }, () => {});
+  stage.pass(200);
+  stage.full.clear();
+  stage.pass(9000);
+  assert.equal(stage.proposed, ['s5 asked to join']);
+  stage.pass(2000);
+  assert.match(stage.proposed[1] ?? '', /s4 evicted: it has made no progress/);
 });
 
 test.run();

@@ -74,6 +74,12 @@ export class MemberTracker {
     for (const id of this.#seen.keys()) if (!progress.has(id)) this.#seen.delete(id);
   }
 
+  /** A member has a known reason to make no progress, so it is not stuck. */
+  excuse(id: MemberId): void {
+    const seen = this.#seen.get(id);
+    if (seen !== undefined) seen.stalledForMillis = 0;
+  }
+
   /** The view of one member at the last look. */
   view(id: MemberId, matchIndex: number, gossipStatus: GossipStatus): MemberView {
     const seen = this.#of(id, matchIndex);

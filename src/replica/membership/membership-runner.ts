@@ -57,12 +57,15 @@ export interface HealthSource {
   health(peerId: string): GossipStatus;
   /** Whether this server runs on time and reaches others. If not, it declares no member dead. */
   localHealthGood(): boolean;
+  /** Whether a member reports that its disk is full. */
+  isDiskFull(peerId: string): boolean;
 }
 
 /** Gossip without information: only the leader's own contact counts, and silence counts half. */
 export const noGossip: HealthSource = {
   health: () => ({ update: 'unknown', deadForMillis: 0 }),
   localHealthGood: () => true,
+  isDiskFull: () => false,
 };
 
 export interface MembershipDeps {
@@ -266,6 +269,7 @@ export class MembershipRunner {
     if (!this.#leading) return;
     const status = this.#deps.core.status();
     this.#watch.look(status, this.#deps.policy().lagEntriesMax, now, this.#deps.snapshotBytes);
+    for (const id of this.#full(status.configuration)) this.#watch.excuse(id);
     const input = this.#input(status);
     this.#news.report(input);
     if (this.#busy(status) === null) this.#next(input, status);
@@ -322,12 +326,18 @@ export class MembershipRunner {
     };
   }
 
+  /** The members that wait for disk space. They continue by themselves once they have it. */
+  #full({ members }: Configuration): readonly MemberId[] {
+    return members.filter(({ peerId }) => this.#deps.gossip.isDiskFull(peerId)).map(({ id }) => id);
+  }
+
   #next(input: PlannerInput, status: CoreStatus): void {
     const removal = this.#requests.takeRemoval();
     if (removal !== null && this.#removeNow(input, status, removal)) return;
-    // Only live ones count: a learner that died while catching up must not block others forever.
+    // A learner that died while catching up, or has a full disk, must not block others forever.
+    const full = this.#full(input.configuration);
     const catchingUp = input.configuration.learners.filter(
-      (id) => !isReady(input, id) && input.members.get(id)?.alive === true,
+      (id) => !isReady(input, id) && input.members.get(id)?.alive === true && !full.includes(id),
     ).length;
     const join = catchingUp < input.policy.learnersCatchingUpMax ? this.#requests.takeJoin() : null;
     if (join !== null) {
