@@ -37,8 +37,9 @@ const handshakeTimeoutMillisMax = 10_000;
 /** How long a removed member keeps its link, so that it learns of its removal, milliseconds. */
 const letGoMillis = 1000;
 
-/** Version of the protocol between servers. Servers with different versions do not connect. */
-const peerProtocol = 1;
+/** Version of the protocol between servers. Raise it with every change that an older server would
+ * misread: servers with different versions do not connect, and say why. 1: development builds. */
+export const peerProtocol = 2;
 
 /** What this server's handshakes say about it. */
 export interface SelfIdentity {
@@ -381,8 +382,9 @@ export class Peers {
     const self = this.#self;
     if (handshake.protocol !== peerProtocol) {
       return (
-        `this server uses protocol ${peerProtocol} (version ${self.version}), you use ` +
-        `${handshake.protocol}`
+        `the protocols differ: ${self.name} (version ${self.version}) uses ${peerProtocol}, ` +
+        `${handshake.name} (version ${handshake.version}) uses ${handshake.protocol}; ` +
+        'install the same version on both'
       );
     }
     if (handshake.clusterName !== self.clusterName) {

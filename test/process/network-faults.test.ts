@@ -7,6 +7,7 @@
 // runs alone: it floods servers
 // time limit: 120 s
 
+import { peerProtocol } from '../../src/replica/peers.js';
 import '../../src/transport/patches/node-shim.js';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -228,7 +229,7 @@ function frame(kind: number, payload: Uint8Array): Uint8Array {
 
 function handshake(clusterName: string): Uint8Array {
   const peerHandshake = encodeHandshake({
-    protocol: 1,
+    protocol: peerProtocol,
     clusterName,
     clusterId: null,
     memberId: null,

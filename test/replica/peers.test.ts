@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Configuration } from '../../src/raft/types.js';
-import { Peers, type SelfIdentity } from '../../src/replica/peers.js';
+import { Peers, peerProtocol, type SelfIdentity } from '../../src/replica/peers.js';
 import type { Handshake, LinkPath, Transport } from '../../src/transport/api/transport.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
@@ -26,7 +26,7 @@ const configuration: Configuration = {
 };
 
 const handshake: Handshake = {
-  protocol: 1,
+  protocol: peerProtocol,
   clusterName: 'main',
   clusterId: 'c1',
   memberId: 2,
@@ -157,7 +157,7 @@ test('a frame of another cluster is not taken, though it connected without one',
 const peerHandshakes: readonly [string, Partial<Handshake>, RegExp | null][] = [
   ['a member', {}, null],
   ['someone who wants to join', { clusterId: null, memberId: null, incarnation: 'new' }, null],
-  ['another protocol', { protocol: 2 }, /protocol 1/],
+  ['another protocol', { protocol: 1 }, /protocols differ: .+ \(version .+ uses 2, .+ uses 1; /],
   ['another name', { clusterName: 'test' }, /the clusters differ: "main" and "test"/],
   ['another cluster of this name', { clusterId: 'c2' }, /they never merge/],
   ['trap 23: a wiped server', { incarnation: 'wiped' }, /has another data folder/],

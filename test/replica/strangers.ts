@@ -2,6 +2,7 @@
  * What servers of tests say and hear when a test does not care.
  */
 
+import { peerProtocol } from '../../src/replica/peers.js';
 import type { Handshake, TransportHandlers } from '../../src/transport/api/transport.js';
 
 /** The handshake of server s1, which is in no cluster. */
@@ -12,7 +13,7 @@ export const handshake: Handshake = {
   incarnation: 'aaaaaaaaaaaaaaaa',
   name: 's1',
   version: '1',
-  protocol: 1,
+  protocol: peerProtocol,
   addresses: [],
 };
 
