@@ -308,7 +308,7 @@ export const storageMutants: readonly Mutant[] = [
     file: running,
     from: 'this.#needsMark = start.needsMark;',
     to: 'this.#needsMark = false;',
-    killer: { file: 'storage/wal-damage.test.ts', test: 'a vote that a crash left unproven' },
+    killer: { file: 'storage/wal.test.ts', test: 'a vote that a crash left unproven' },
     why: 'a vote that is damaged long after a crash counts as torn, and the server votes again',
   },
 ];

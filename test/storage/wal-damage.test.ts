@@ -64,23 +64,6 @@ function reopen(files: ReadonlyMap<string, Uint8Array>): RecoveredLog | string {
   }
 }
 
-test('a vote that a crash left unproven is proven after the next start', () => {
-  const fixture = new WalFixture(new MemoryDisk(), options);
-  const vote = { truncateFrom: null, hardState: { term: 7, vote: 3 }, entries: [] };
-  fixture.create().store.append(vote, () => {});
-  fixture.settle();
-  const path = 'data/wal/000000000001.wal';
-  const next = new WalFixture(new MemoryDisk(), options);
-  next.disk.put(path, fixture.disk.peek(path).slice());
-  const voteAt = next.disk.peek(path).findLastIndex((byte) => byte !== 0);
-  assert.equal(next.open().recovered.hardState, vote.hardState);
-  next.clock.fire();
-  next.settle();
-  const bytes = next.disk.peek(path).slice();
-  bytes[voteAt] = (bytes[voteAt] as number) ^ 1;
-  assert.match(String(reopen(new Map([[path, bytes]]))), /a batch that was on disk is bad/);
-});
-
 test('20,000 flipped bits: each noticed, harmless, or in a last write that nothing proves', () => {
   const outcomes = { noticed: 0, harmless: 0, unproved: 0 };
   const rng = new Rng(7);

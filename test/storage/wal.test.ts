@@ -344,4 +344,23 @@ test('another cluster, another member and a newer format are refused', () => {
   assert.is(empty.openError()?.code, 'ENOENT');
 });
 
+test('a vote that a crash left unproven is proven after the next start', () => {
+  const fixture = new WalFixture(new MemoryDisk());
+  const vote = { truncateFrom: null, hardState: { term: 7, vote: 3 }, entries: [] };
+  fixture.create().store.append(vote, () => {});
+  fixture.settle();
+  const path = 'data/wal/000000000001.wal';
+  const next = new WalFixture(new MemoryDisk());
+  next.disk.put(path, fixture.disk.peek(path).slice());
+  const voteAt = next.disk.peek(path).findLastIndex((byte) => byte !== 0);
+  assert.equal(next.open().recovered.hardState, vote.hardState);
+  next.clock.fire();
+  next.settle();
+  const bytes = next.disk.peek(path).slice();
+  bytes[voteAt] = (bytes[voteAt] as number) ^ 1;
+  const last = new WalFixture(new MemoryDisk());
+  last.disk.put(path, bytes);
+  assert.is(last.openError()?.code, 'DAMAGED');
+});
+
 test.run();
