@@ -7,4 +7,5 @@ import type { HealthSource } from '../../src/replica/membership/membership-runne
 export const noGossip: HealthSource = {
   health: () => ({ update: 'unknown', deadForMillis: 0 }),
   localHealthGood: () => true,
+  isDiskFull: () => false,
 };
