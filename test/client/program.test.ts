@@ -79,7 +79,7 @@ test('close fails a loop over rangeAll, which would otherwise look complete', as
 });
 
 for (const sentMillis of [0, 10]) {
-  test(`a write succeeds although the event loop is blocked ${sentMillis} ms after it`, async () => {
+  test(`a write succeeds although the loop is blocked ${sentMillis} ms after it`, async () => {
     const { clock, cluster, client } = inProcess();
     await clock.until(client.append('first'));
     cluster.commandMillis = 60;

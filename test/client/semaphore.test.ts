@@ -9,7 +9,7 @@ import { Rng } from '../../src/base/rng.js';
 import type { Lock } from '../../src/client/calls/lock-calls.js';
 import { errorOf, world } from './world.js';
 
-test('whichever holder leaves, the next in the queue takes its place, and only that one', async () => {
+test('whichever holder leaves, only the next in the queue takes its place', async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const { clock, cluster } = world();
     const [client, rng] = [cluster.client(), new Rng(seed)];

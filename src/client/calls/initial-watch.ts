@@ -3,7 +3,7 @@
  * the next. If that history is gone, after a compaction or a restore, it reads the keys again and
  * reports the difference. It compares mod revisions, which no restore uses a second time.
  *
- * Invariant: a program that applies the events of each item has the keys as of that item's revision.
+ * Invariant: a program that applies the events of each item has the keys as of its revision.
  */
 
 import { QuorateError } from '../../base/errors.js';

@@ -32,7 +32,7 @@ export interface LeaseRequests {
   held(isHeld: boolean): void;
 }
 
-/** A lease that is kept alive until it is revoked or lost. Until then it keeps the process alive. */
+/** A lease that is renewed until it is revoked or lost. Until then it keeps the process alive. */
 export class Lease {
   readonly id: number;
   /** Time to live without its client, milliseconds. */

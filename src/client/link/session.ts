@@ -408,7 +408,8 @@ export class Session implements CommandOwner {
     for (let place = 0; place < this.#sent.length; place++) {
       const command = this.#sent.at(place) as SessionCommand;
       if (command.deadlineMillis > nowMillis || command.waiters.length === 0) continue;
-      const message = `the write was not confirmed in time; it may still take effect (${this.trouble})`;
+      const why = this.trouble;
+      const message = `the write was not confirmed in time; it may still take effect (${why})`;
       this.doubted(command);
       command.fail(new QuorateError('TIMEOUT', message));
     }
