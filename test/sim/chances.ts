@@ -36,6 +36,7 @@ export interface Chances {
   readonly unknownPeers: Rng;
   readonly restores: Rng;
   readonly disks: Rng;
+  readonly queues: Rng;
 }
 
 /** The streams for the run of a world. */
@@ -62,6 +63,7 @@ export function chancesOf(seed: number): Chances {
     unknownPeers: stream(seed, 35),
     restores: stream(seed, 37),
     disks: stream(seed, 39),
+    queues: stream(seed, 41),
   };
 }
 
@@ -86,5 +88,6 @@ export function drawsOf(seed: number): SwarmDraws {
     unknownPeers: stream(seed, 34),
     restores: stream(seed, 36),
     disks: stream(seed, 38),
+    queues: stream(seed, 40),
   };
 }

@@ -24,6 +24,7 @@ import { MachineChecker } from './machine-checker.js';
 import { MachineModel } from './machine-model.js';
 import type { TimeIndex } from './marks.js';
 import { Moments } from './moments.js';
+import { QueueChecker } from './queue-checker.js';
 import { RecoveryChecker } from './recovery-checker.js';
 import { type Pending, type Persist, prefixHash, Shadow } from './shadow.js';
 import type { Sight } from './sight.js';
@@ -54,6 +55,7 @@ export class Checkers implements Watcher {
   /** The driver of each member's current or last run. */
   readonly drivers = new Map<MemberId, Driver>();
   readonly #moments: Moments;
+  readonly #queues: QueueChecker;
   readonly #votes: VoteChecker;
   readonly #recovery: RecoveryChecker;
   readonly #marks: TimeIndex;
@@ -89,6 +91,7 @@ export class Checkers implements Watcher {
     const { model } = this;
     this.leases = new LeaseChecker({ ...deps, model: model.leases });
     this.ages = new AgeChecker(model, marks, deps.nowMillis);
+    this.#queues = new QueueChecker(model, marks);
     this.#moments = new Moments(deps.hands, deps.nowMillis);
     this.machines = new MachineChecker(base.index, {
       model,
@@ -233,12 +236,13 @@ export class Checkers implements Watcher {
     if (isTouched) this.configurations.active(shadow);
   }
 
-  /** Checks that leases and records with a maximum age ended in time. */
+  /** Checks that everything with a duration ended in time. */
   #validateTime(meta: ApplyMeta, command: Command): void {
     const moment = this.#moments.committed(meta);
     if (moment === undefined) return;
     this.leases.applied(moment, command);
     this.ages.applied(moment, meta, command);
+    this.#queues.applied(moment, meta, command);
   }
 
   #fields(fields: Readonly<Record<string, string | number | boolean>>): string {

@@ -22,6 +22,7 @@ import { type KeyModel, modelResult } from '../machine/key-model.js';
 import { lockedStream } from './lock-work.js';
 import { type KeyState, type MachineModel, textOf } from './machine-model.js';
 import type { TimeIndex } from './marks.js';
+import { deadPrefix } from './queue-judge.js';
 import type { ModelRecord } from './stream-model.js';
 import { demand } from './violation.js';
 
@@ -273,6 +274,8 @@ export class ClientValidate {
   finish(areOrdered: (client: string) => boolean): void {
     const seen = new Set<string>();
     for (const [stream, { records }] of this.#model.streams) {
+      // Dead letters are copies.
+      if (stream.startsWith(deadPrefix)) continue;
       const newest = new Map<string, number>();
       let token = 0;
       for (const { text } of records) {

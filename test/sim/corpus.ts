@@ -13,6 +13,7 @@ import {
   departureClasses,
   directedClasses,
   type FaultClass,
+  jobsClass,
   leasesClass,
   linkClasses,
   livesClass,
@@ -53,6 +54,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'clocks', classes: [clocksClass] },
   { word: 'clusters', classes: [unknownPeersClass, restoreClass] },
   { word: 'disks', classes: [lostDiskClass] },
+  { word: 'jobs', classes: [jobsClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

@@ -31,6 +31,8 @@ export class LeaseModel {
   /** Lease time, milliseconds. */
   millis = 0;
   #lastGiven = 0;
+  /** The leases that were granted for a key with a time to live. */
+  readonly #ofKeys = new Set<number>();
 
   /** Prepares for the next entry. */
   begin(): void {
@@ -49,12 +51,7 @@ export class LeaseModel {
       case 'grantLease': {
         if (command.ttlMillis > leaseTtlMillisMax) return { refused: 'TOO_LARGE' };
         if (leases.has(command.lease)) return { refused: 'CONFLICT' };
-        let id = command.lease;
-        if (id === 0) {
-          id = Math.max(at.index, this.#lastGiven + 1);
-          while (leases.has(id)) id += 1;
-          this.#lastGiven = id;
-        }
+        const id = command.lease === 0 ? this.#freeId(at.index) : command.lease;
         const ttlMillis = Math.max(command.ttlMillis, leaseTtlMillisMin);
         leases.set(id, { ttlMillis, endMillis: null });
         this.alive = [id];
@@ -79,6 +76,31 @@ export class LeaseModel {
         if (command.term !== at.term) return { refused: 'CONFLICT' };
         return { done: this.#expire(command.leaseMillis, deleteKeysOf) };
     }
+  }
+
+  /** Grants the lease of a key with a time to live. */
+  grantForKey(index: Index, ttlMillis: number): number {
+    const id = this.#freeId(index);
+    this.leases.set(id, { ttlMillis, endMillis: null });
+    this.#ofKeys.add(id);
+    this.alive = [...this.alive, id];
+    return id;
+  }
+
+  /** Ends each such lease that has no key any more. */
+  dropUnused(hasKeys: (lease: number) => boolean): void {
+    for (const id of this.#ofKeys) {
+      if (hasKeys(id)) continue;
+      this.#ofKeys.delete(id);
+      this.leases.delete(id);
+    }
+  }
+
+  #freeId(index: Index): number {
+    let id = Math.max(index, this.#lastGiven + 1);
+    while (this.leases.has(id)) id += 1;
+    this.#lastGiven = id;
+    return id;
   }
 
   #expire(leaseMillis: number, deleteKeysOf: DeleteKeysOf): string {

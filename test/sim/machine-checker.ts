@@ -28,6 +28,8 @@ export class MachineChecker {
   readonly #words: (string | null)[] = [];
   readonly #hashes = new Map<Index, string>();
   readonly #harmed = new WeakSet<object>();
+  /** The index of the snapshot that each restored machine began with. */
+  readonly #restoredAt = new WeakMap<Machine, Index>();
   appliedMax: Index;
 
   constructor(
@@ -77,6 +79,10 @@ export class MachineChecker {
       given === word,
       () => `${name} answers entry ${index} with "${given}" instead of "${word}"`,
     );
+    const first = this.#model.repeats.get(index);
+    if (first !== undefined && first <= (this.#restoredAt.get(machine) ?? 0)) {
+      this.#marks.hit('idempotency key repeated after a snapshot');
+    }
     if (index % hashEvery === 0) this.compare(shadow, machine, index);
   }
 
@@ -108,6 +114,7 @@ export class MachineChecker {
     const isKnown = isHarmed || this.#hashes.has(index);
     demand(isKnown, () => `${name} restores ${index}, where no state was frozen`);
     this.compare(shadow, machine, index);
+    this.#restoredAt.set(machine, index);
     shadow.machine = machine;
     shadow.machineIndex = index;
   }
@@ -139,7 +146,7 @@ export class MachineChecker {
   }
 
   #marksOf(reply: Reply | null, index: Index): void {
-    if (reply === null) return;
+    if (reply === null || this.#model.repeats.has(index)) return;
     if (reply.kind !== 'refused') {
       if (reply.index !== index) this.#marks.hit('session command repeated');
     } else if (reply.error.code === 'CONFLICT') this.#marks.hit('condition of a write failed');

@@ -11,11 +11,15 @@ import type {
   Command,
   Reply,
   SetPolicy,
+  WriteOnce,
 } from '../../src/machine/commands/commands.js';
+import type { GroupCommand } from '../../src/machine/commands/group-commands.js';
 import type {
   AppendConditions,
+  AppendOp,
   Claim,
   KeyCommand,
+  WriteOp,
 } from '../../src/machine/commands/key-commands.js';
 import type {
   GrantLease,
@@ -24,7 +28,9 @@ import type {
 } from '../../src/machine/commands/lease-commands.js';
 import { firstVersion } from '../../src/machine/versions.js';
 import type { Index } from '../../src/raft/types.js';
-import { KeyModel, type ModelChange, type ModelResult, modelResult } from '../machine/key-model.js';
+import { KeyModel, type ModelChange } from '../machine/key-model.js';
+import { DeadlineModel } from './deadline-model.js';
+import { GroupModel } from './group-model.js';
 import { LeaseModel } from './lease-model.js';
 import {
   type ModelCheckpoint,
@@ -32,6 +38,7 @@ import {
   type ModelRecord,
   StreamModel,
 } from './stream-model.js';
+import { WriteModel, type WriteResult, writeResult } from './write-model.js';
 
 /** One state of a key. It lasts from `from` until the next state. */
 export interface KeyState {
@@ -57,7 +64,14 @@ interface Session {
   readonly replies: Map<number, string>;
 }
 
-type OnceCommand = Append | ChangeStream | KeyCommand | GrantLease | RevokeLease;
+type OnceCommand =
+  | Append
+  | ChangeStream
+  | KeyCommand
+  | GrantLease
+  | RevokeLease
+  | GroupCommand
+  | WriteOnce;
 
 /** A reply as a string. Equal replies have equal strings. Error messages are ignored. */
 export function replyWord(reply: Reply): string {
@@ -69,10 +83,11 @@ export function replyWord(reply: Reply): string {
     case 'appended':
       return `appended ${reply.firstSeq} ${reply.lastSeq} ${reply.index} ${reply.term}`;
     case 'put':
+    case 'added':
     case 'deleted':
     case 'txn': {
       const { revision, index, term } = reply;
-      return `${JSON.stringify(modelResult(reply))} ${revision} ${index} ${term}`;
+      return `${JSON.stringify(writeResult(reply))} ${revision} ${index} ${term}`;
     }
     case 'compacted':
       return `compacted ${reply.revision} ${reply.index} ${reply.term}`;
@@ -92,6 +107,8 @@ export function replyWord(reply: Reply): string {
       return `leasesRenewed ${reply.ttls.join(',')} ${reply.index} ${reply.term}`;
     case 'leasesExpired':
       return `leasesExpired ${reply.leases} ${reply.leaseMillis} ${reply.index} ${reply.term}`;
+    case 'delivered':
+      return `delivered ${reply.seqs} ${reply.deliveries} ${reply.index} ${reply.term}`;
     case 'refused':
       return `refused ${reply.error.code} ${reply.index} ${reply.error.expected ?? ''}`;
     default:
@@ -122,6 +139,11 @@ export class MachineModel {
   readonly keys = new Map<string, KeyState[]>();
   readonly leases = new LeaseModel();
   readonly store = new KeyModel(this.leases.leases);
+  readonly groups = new GroupModel(this.leases.leases, this.streams);
+  /** For each entry that repeated an idempotency key, the entry whose reply it got. */
+  readonly repeats = new Map<Index, Index>();
+  /** The last entry that used up an idempotency key. */
+  onceWritten: Index = 0;
   version = firstVersion;
   /** Number of appends that trimmed records because of retention. */
   retentionTrims = 0;
@@ -131,6 +153,11 @@ export class MachineModel {
   /** Wall-clock time of the current entry, milliseconds. */
   #millis = 0;
   readonly #timeCheckpoints: ModelCheckpoint[] = [];
+  readonly #idempotencyKeys = new DeadlineModel<{ readonly index: Index; readonly word: string }>();
+  readonly #writes = new WriteModel(this, {
+    fault: (op) => this.#appendFault(op),
+    append: (index, op) => this.#append(index, op),
+  });
   readonly #sessions = new Map<number, Session>();
   /** The revision of the store after each entry. */
   readonly #revisionAt: number[] = [];
@@ -155,6 +182,7 @@ export class MachineModel {
   apply({ index, term, timeMillis }: ApplyMeta, command: Command | null): string | null {
     this.leases.begin();
     this.aged = [];
+    this.groups.delivered = [];
     this.#millis = timeMillis;
     const word = command === null ? null : this.#reply(index, term, command);
     this.#revisionAt[index] = this.revision;
@@ -189,9 +217,6 @@ export class MachineModel {
     if (command.op === 'setPolicy') return this.#setPolicy(index, term, command);
     if (command.op === 'renewLeases' || command.op === 'expireLeases') {
       return this.#lease(index, term, command);
-    }
-    if (command.op === 'consume' || command.op === 'deleteGroup' || command.op === 'writeOnce') {
-      throw new Error(`the model has no command ${command.op}`);
     }
     const { tag } = command;
     if (tag === null) return this.#do(index, term, command);
@@ -228,8 +253,10 @@ export class MachineModel {
     return `refused ${outcome.refused} ${index} `;
   }
 
-  /** Trims old records. They use the same time as leases. */
+  /** Ends delays and idempotency keys, and trims old records. All use the same time as leases. */
   #expire(index: Index, millis: number): void {
+    this.groups.expire(millis);
+    this.#idempotencyKeys.expire(millis);
     this.#timeCheckpoints.push({ index, millis });
     const aged: Aged[] = [];
     for (const [stream, model] of this.streams) {
@@ -246,14 +273,44 @@ export class MachineModel {
     if (command.op === 'grantLease' || command.op === 'revokeLease') {
       return this.#lease(index, term, command);
     }
-    if (command.op === 'append') return this.#append(index, term, command);
+    if (command.op === 'deleteGroup') throw new Error('the model cannot delete a group');
+    if (command.op === 'consume') {
+      const outcome = this.groups.consume(index, command);
+      if ('done' in outcome) return `${outcome.done} ${index} ${term}`;
+      return `refused ${outcome.refused} ${index} `;
+    }
+    if (command.op === 'writeOnce') return this.#writeOnce(index, term, command);
     if (command.op === 'changeStream') return this.#changeStream(index, term, command);
     if (command.op === 'compactKeys') {
       const done = this.store.compact(command.revision);
       if (done === 'compacted') return `compacted ${command.revision} ${index} ${term}`;
       return keyWord(done, index, '');
     }
-    const result = this.#noted(index, () => this.store.perform(command));
+    return this.#write(index, term, command);
+  }
+
+  /** In the worlds, each such write changes something unless it is refused. */
+  #writeOnce(index: Index, term: number, { key, ttlMillis, write }: WriteOnce): string {
+    const first = this.#idempotencyKeys.get(textOf(key));
+    if (first !== undefined) {
+      this.repeats.set(index, first.index);
+      return first.word;
+    }
+    const word = this.#write(index, term, write);
+    if (word.startsWith('refused')) return word;
+    this.#idempotencyKeys.set(textOf(key), { index, word }, ttlMillis);
+    this.onceWritten = index;
+    return word;
+  }
+
+  #write(index: Index, term: number, op: WriteOp): string {
+    if (op.op === 'append') {
+      const error = this.#appendFault(op);
+      if (error !== null) return errorWord(error, index);
+      const first = this.#append(index, op);
+      return `appended ${first} ${first + op.records.length - 1} ${index} ${term}`;
+    }
+    const result = this.#noted(index, () => this.#writes.perform(index, op));
     return keyWord(result, index, `${this.revision} ${index} ${term}`);
   }
 
@@ -276,17 +333,28 @@ export class MachineModel {
     states.push({ from: index, revision, value, createRevision, version });
   }
 
-  #append(index: Index, term: number, command: Append): string {
-    const stream = this.streams.get(command.stream) ?? new StreamModel();
-    const { claim, ...conditions } = command.conditions ?? noConditions;
-    if (claim !== undefined && !this.#isHeld(claim)) return errorWord({ code: 'FENCED' }, index);
+  #appendFault(op: AppendOp): ModelError | null {
+    const stream = this.streams.get(op.stream) ?? new StreamModel();
+    const { claim, lastOfKey, ...conditions } = op.conditions ?? noConditions;
+    if (claim !== undefined && !this.#isHeld(claim)) return { code: 'FENCED' };
     const error = stream.fault(conditions);
-    if (error !== null) return errorWord(error, index);
-    this.streams.set(command.stream, stream);
+    if (error !== null || lastOfKey === undefined) return error;
+    const expected = stream.lastOfKey(op.key);
+    return expected === lastOfKey ? null : { code: 'CONFLICT', expected };
+  }
+
+  /** @returns the sequence number of the first record. */
+  #append(index: Index, op: AppendOp): number {
+    const stream = this.streams.get(op.stream) ?? new StreamModel();
+    this.streams.set(op.stream, stream);
     const { firstSeq, nextSeq: first } = stream;
-    stream.append(index, this.#millis, command.records.map(textOf), command);
+    stream.append(index, this.#millis, op.records.map(textOf), op);
     if (stream.firstSeq > firstSeq) this.retentionTrims += 1;
-    return `appended ${first} ${stream.nextSeq - 1} ${index} ${term}`;
+    const { delayMillis } = op;
+    for (let seq = first; delayMillis !== undefined && seq < stream.nextSeq; seq++) {
+      this.groups.delay({ stream: op.stream, group: '' }, seq, { index, delayMillis });
+    }
+    return first;
   }
 
   #isHeld({ key, createRevision }: Claim): boolean {
@@ -306,7 +374,7 @@ export class MachineModel {
   }
 }
 
-function keyWord(result: ModelResult, index: Index, place: string): string {
+function keyWord(result: WriteResult, index: Index, place: string): string {
   if (!('refused' in result)) return `${JSON.stringify(result)} ${place}`;
   return `refused ${result.refused} ${index} ${result.expected ?? ''}`;
 }

@@ -95,6 +95,11 @@ export const markNames = [
   'follow went on over a restore',
   'lost disk found its cluster',
   'second cluster prevented by the operator',
+  'record of a lost lease delivered again',
+  'delayed record delivered',
+  'dead letter',
+  'idempotency key expired',
+  'idempotency key repeated after a snapshot',
 ] as const;
 
 /** The name of a mark. */

@@ -8,6 +8,7 @@ import type { Machine } from '../../src/machine/machine.js';
 import type { MemberId } from '../../src/raft/types.js';
 import type { BootstrapStrikes } from './bootstrap-faults.js';
 import { coreHosts, isEnough } from './core-hosts.js';
+import type { QueueWork } from './queue-work.js';
 import type { Shadow } from './shadow.js';
 import type { SimHost } from './sim-host.js';
 import { upgradesClass } from './swarm.js';
@@ -51,18 +52,25 @@ export class QuietPhase {
 
   readonly #lost: ReadonlySet<MemberId>;
   readonly #bootstrap: BootstrapStrikes;
+  readonly #queue: QueueWork;
   #isOver = false;
   /** The hosts that are connected at first; null: all. */
   #core: ReadonlySet<SimHost> | null = null;
 
-  /** @param given members whose disk is lost for good, and the progress of the bootstrap. */
+  /** @param given members whose disk is lost for good, the progress of the bootstrap, and the
+   * queue workload. */
   constructor(
     world: World,
-    given: { readonly lost: ReadonlySet<MemberId>; readonly bootstrap: BootstrapStrikes },
+    given: {
+      readonly lost: ReadonlySet<MemberId>;
+      readonly bootstrap: BootstrapStrikes;
+      readonly queue: QueueWork;
+    },
   ) {
     this.#world = world;
     this.#lost = given.lost;
     this.#bootstrap = given.bootstrap;
+    this.#queue = given.queue;
   }
 
   /** @returns the time until a write was acknowledged, milliseconds. */
@@ -121,6 +129,7 @@ export class QuietPhase {
     runTo(restMillis + settleMillisMax, () => isEven);
     demand(isEven, () => `${settleMillisMax} ms after all was mended: ${this.#unevenness()}`);
     this.#compare();
+    this.#queue.finish();
     world.validate.finish((name) => world.isOrdered(name));
     world.history.validate();
     this.#isOver = true;
@@ -257,6 +266,8 @@ export class QuietPhase {
       if (open > 0) return `${name} waits for ${open} answers`;
       if (owed !== null) return `a watch of ${name} was not notified of revision ${owed}`;
     }
+    const owed = this.#queue.owed();
+    if (owed !== null) return owed;
     const leases = checkers.model.leases.leases.size;
     if (leases > 0) return `${leases} leases live yet`;
     for (const { name, isUp, isRemoved, server } of hosts) {

@@ -20,6 +20,7 @@ import {
   drawSwarm,
   type FaultClass,
   isDirected,
+  jobsClass,
   linkClasses,
   type Swarm,
   streamsClass,
@@ -27,6 +28,9 @@ import {
 import { type RunOptions, type RunResult, runSeed } from './world.js';
 
 const seedsWanted = Number(process.env['SEEDS'] ?? 15);
+
+/** A seed whose world has a queue. */
+const queueSeed = 3;
 
 const batch = { seconds: 60, servers: null, without: [] } as const;
 
@@ -39,7 +43,7 @@ function draw(seed: number, without: readonly FaultClass[]): Swarm {
 }
 
 test('a seed gives the same world twice, and in another process', async () => {
-  for (const seed of [3, 8]) {
+  for (const seed of [queueSeed, 8]) {
     const once = await inMacroTask(() => runSeed(options(seed, { traceLines: 50 })));
     const again = await inMacroTask(() => runSeed(options(seed)));
     assert.is(again.hash, once.hash);
@@ -110,6 +114,17 @@ test('faults of links and departures are drawn beside everything else, each by i
     }
     assert.ok(count > 40 && count < 95, `${kind} in ${count} of 200 worlds`);
   }
+});
+
+test('a quarter of the worlds have a queue, drawn beside everything else', () => {
+  let count = 0;
+  for (let seed = 1; seed <= 200; seed++) {
+    const all = draw(seed, []);
+    assert.equal({ ...draw(seed, [jobsClass]), faults: null }, { ...all, faults: null });
+    if (all.faults.has(jobsClass)) count += 1;
+  }
+  assert.ok(count > 30 && count < 70, `${count} of 200 worlds`);
+  assert.ok(draw(queueSeed, []).faults.has(jobsClass));
 });
 
 test('a world without directed kinds is not touched by the director', async () => {

@@ -3,19 +3,15 @@
  * evaluated each time. The model of the machine (machine-model.ts) has one for each stream.
  */
 
-import type {
-  Append,
-  Retention,
-  StreamChange,
-  StreamState,
-} from '../../src/machine/commands/commands.js';
-import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
+import type { Retention, StreamChange, StreamState } from '../../src/machine/commands/commands.js';
+import type { AppendConditions, AppendOp } from '../../src/machine/commands/key-commands.js';
 import type { Index } from '../../src/raft/types.js';
 
 /** A record, trimmed or not. */
 export interface ModelRecord {
   readonly index: Index;
   readonly text: string;
+  readonly key?: string;
   /** Wall-clock time, milliseconds. */
   readonly millis: number;
 }
@@ -109,7 +105,18 @@ export class StreamModel {
     return isRight ? null : { code: 'CONFLICT', expected: this.nextSeq };
   }
 
-  append(index: Index, millis: number, texts: readonly string[], { conditions }: Append): void {
+  /** The last kept record with a key; 0: none. */
+  lastOfKey(key: string | undefined): number {
+    const seq = this.records.findLastIndex((record) => record.key === key) + 1;
+    return seq < this.firstSeq ? 0 : seq;
+  }
+
+  append(
+    index: Index,
+    millis: number,
+    texts: readonly string[],
+    { conditions, key }: AppendOp,
+  ): void {
     const seq = this.nextSeq;
     const mark = this.#marks.at(-1);
     const isOver =
@@ -120,7 +127,7 @@ export class StreamModel {
       seq - mark.seq >= 1000;
     if (isOver) this.#marks.push({ seq, millis, bytes: this.#bytes });
     for (const text of texts) {
-      this.records.push({ index, text, millis });
+      this.records.push({ index, text, millis, ...(key !== undefined && { key }) });
       this.#bytes += text.length;
     }
     this.fence = Math.max(this.fence, conditions?.fence ?? 0);

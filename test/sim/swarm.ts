@@ -9,7 +9,7 @@
  * (1/2), wrong clocks (1/2). Also for 1/3 each: failing links, longer links, members that leave,
  * stay down for long or lose their disks, clients that can reach another cluster, a restore at the
  * end. Servers that send their run in handshakes, and overlapping network faults, are always on
- * unless turned off.
+ * unless turned off. A quarter of the worlds have a job queue.
  */
 
 import type { Rng } from '../../src/base/rng.js';
@@ -111,6 +111,9 @@ export const restoreClass = 'restore';
 /** Members lose their disks and are started without PEERS and EXPECT (lost-disks.ts). */
 export const lostDiskClass = 'lostdisk';
 
+/** Not a fault: programs use a queue and idempotency keys (queue-work.ts). */
+export const jobsClass = 'jobs';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -133,6 +136,7 @@ export const faultClasses = [
   unknownPeersClass,
   restoreClass,
   lostDiskClass,
+  jobsClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -221,6 +225,7 @@ export interface SwarmDraws {
   readonly unknownPeers: Rng;
   readonly restores: Rng;
   readonly disks: Rng;
+  readonly queues: Rng;
 }
 
 /** Draws the blind kinds, and in two of three worlds directed ones. */
@@ -274,6 +279,7 @@ export function drawSwarm(
   isOn(unknownPeersClass, draws.unknownPeers, 3);
   isOn(restoreClass, draws.restores, 3);
   isOn(lostDiskClass, draws.disks, 3);
+  isOn(jobsClass, draws.queues, 4);
   const servers = isTogether ? bootstrapped.servers : (given.servers ?? drawn);
   // With compaction, a changed state that is not detected yet could spread in a snapshot.
   const isCompacted = !areCompared && !given.without.has(compactionClass);

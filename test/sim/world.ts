@@ -22,6 +22,7 @@ import { LostDisks } from './lost-disks.js';
 import { type Mark, TimeIndex } from './marks.js';
 import { Nemesis } from './nemesis.js';
 import { Network } from './network.js';
+import { QueueWork } from './queue-work.js';
 import { QuietPhase } from './quiet-phase.js';
 import { RestoreAct } from './restore-act.js';
 import { Scheduler } from './scheduler.js';
@@ -136,6 +137,7 @@ export class World {
       this.populate();
       const nemesis = new Nemesis(this);
       const strikes = new BootstrapStrikes(this, nemesis);
+      const queue = new QueueWork(this);
       const troubles = [
         nemesis,
         new Director(this, nemesis),
@@ -147,11 +149,12 @@ export class World {
         new Departures(this, nemesis),
         new UnknownPeers(this),
         new LostDisks(this, nemesis),
+        queue,
       ];
       for (const trouble of troubles) trouble.start();
       this.runTo(seconds * 1000);
       for (const trouble of troubles) trouble.stop();
-      const quiet = new QuietPhase(this, { lost: nemesis.lost, bootstrap: strikes });
+      const quiet = new QuietPhase(this, { lost: nemesis.lost, bootstrap: strikes, queue });
       this.writtenAfterMillis = quiet.run((millis, isDone) => this.runTo(millis, isDone));
       new RestoreAct(this).run();
     } finally {
