@@ -23,6 +23,7 @@ import { lockMutants } from './lock-mutants.js';
 import { membershipMutants } from './membership-mutants.js';
 import type { Mutant } from './mutant.js';
 import { processMutants } from './process-mutants.js';
+import { queueMutants } from './queue-mutants.js';
 import { readerMutants } from './reader-mutants.js';
 import { replicaMutants } from './replica-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
@@ -48,6 +49,7 @@ export const mutants: readonly Mutant[] = [
   ...keyMutants,
   ...leaseMutants,
   ...lockMutants,
+  ...queueMutants,
   ...watchMutants,
   ...readerMutants,
   ...membershipMutants,
