@@ -16,6 +16,8 @@ export interface Life {
   readonly rng: Rng;
   /** Whether the faults have ended. The program then only completes what is open. */
   readonly isResting: () => boolean;
+  /** Kills the process after this time and starts the program again, while there are faults. */
+  readonly crash: (afterMillis: number) => void;
 }
 
 /** A program of the queue workload. */

@@ -143,7 +143,12 @@ export class QueueWork {
     const check = (work: () => void): void => checkers.check(work);
     const calls = new OpenCalls(process.name, { trace, check }, () => {});
     const isResting = (): boolean => this.#phase !== 'faults';
-    const life = { process, client: new Client(core), calls, rng, isResting };
+    const crash = (afterMillis: number): void => {
+      this.#after(afterMillis, () => {
+        if (process.isUp && !isResting()) this.#run(program);
+      });
+    };
+    const life = { process, client: new Client(core), calls, rng, isResting, crash };
     this.#lives.set(program, life);
     program.start(life);
   }

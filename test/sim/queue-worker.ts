@@ -1,6 +1,6 @@
 /**
- * A consumer of the queue. Its handlers return, throw, hang beyond their time limit, retry, and
- * acknowledge with and without actions. After the end of all faults they return at once, and the
+ * A consumer of the queue. Its handlers return, throw, crash, hang beyond their time limit, retry,
+ * and acknowledge with and without actions. After the end of all faults they return at once, and the
  * consumer stops when its group has nothing left.
  */
 
@@ -119,6 +119,8 @@ export class QueueWorker implements Program {
     const { process, rng } = life;
     const { job } = handling;
     const sleep = (millis: number) => new Promise<void>((done) => process.after(millis, done));
+    // The process dies during the work, or while it reports the result.
+    if (rng.below(15) === 0) life.crash(rng.below(4000) / 1000);
     // Every handler fails on some records, so that they become dead letters.
     if (job.seq % 13 === 0) throw new Error('poison');
     if (rng.below(2) === 0) await sleep(rng.below(rng.below(5) === 0 ? 2 * ackTimeoutMillis : 300));
