@@ -67,6 +67,17 @@ test('a client of a server of its own process is a client like any other', async
   assert.is(client.address, server.addresses[0]);
 });
 
+test('small and large values have the same class, so that toString is the same', async () => {
+  await using server = await serve('classes');
+  for (const options of [{ server }, { targets: server.addresses }]) {
+    await using client = await connect(options);
+    for (const value of ['x', 'x'.repeat(300_000)]) {
+      await client.put('k', value);
+      assert.ok(String((await client.get('k'))?.value) === value, `${value.length} bytes`);
+    }
+  }
+});
+
 test('a server is not begun with options that say nothing', async () => {
   const rows: readonly (readonly [unknown, RegExp])[] = [
     [null, /^options must be an object of settings, not null$/],

@@ -5,7 +5,6 @@
  */
 
 import type { QuorateError } from '../../src/base/errors.js';
-import type { RecordPosition } from '../../src/client/types/calls.js';
 import { outPrefix } from './queue-judge.js';
 import { keyedStream } from './queue-producer.js';
 import type { Life, Program } from './queue-program.js';
@@ -18,11 +17,17 @@ const key = 'k0';
 /** The pause before a follow that has failed begins again, milliseconds. */
 const againMillis = 1000;
 
+interface RecordPosition {
+  readonly index: number;
+  readonly stream: string;
+  readonly seq: number;
+}
+
 /** A reader of a prefix and of a key. */
 export class QueueReader implements Program {
   readonly #world: World;
   /** The last record from the prefix, and how many came from each stream. */
-  #after: RecordPosition | undefined;
+  #after: string | undefined;
   readonly #counts = new Map<string, number>();
   /** The last record of the key. */
   #keySeq = 0;
@@ -38,14 +43,14 @@ export class QueueReader implements Program {
       life,
       () => client.follow({ prefix: outPrefix, after: this.#after }),
       (record) => {
-        const { index, stream, seq } = record;
+        const { stream, seq } = record;
         const next = this.#nextOfPrefix();
         demand(
           next?.stream === stream && next.seq === seq,
           () => `a follow of a prefix got ${seq} of ${stream}, not ${JSON.stringify(next)}`,
         );
         validate.record(stream, seq, record);
-        this.#after = { index, stream, seq };
+        this.#after = record.position;
         this.#counts.set(stream, seq);
       },
     );

@@ -93,7 +93,7 @@ class LocalStream implements ClientStream {
 
 /** Copies frames into new memory. */
 function copiesOf(frames: readonly Uint8Array[]): readonly Uint8Array[] {
-  const all = new Uint8Array(frames.reduce((sum, { length }) => sum + length, 0));
+  const all = Buffer.alloc(frames.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   return frames.map((frame) => {
     all.set(frame, at);

@@ -173,7 +173,8 @@ export class FrameReader {
 
   /** @param here bytes of it in this chunk; memory is allocated for up to twice as many. */
   #beginBody(length: number, here: number): void {
-    this.#body = new Uint8Array(Math.min(length, Math.max(eagerBytesMax, here * 2)));
+    // A Buffer, like the frames that arrive in one piece: programs must not see a difference.
+    this.#body = Buffer.alloc(Math.min(length, Math.max(eagerBytesMax, here * 2)));
     this.#bodyCount = 0;
     this.#bodyLength = length;
   }
@@ -185,7 +186,7 @@ export class FrameReader {
     const filled = this.#bodyCount + taken;
     if (filled > body.length) {
       // Doubling: at most twice the bytes received are held, and each is copied at most twice.
-      const grown = new Uint8Array(Math.min(this.#bodyLength, Math.max(filled, body.length * 2)));
+      const grown = Buffer.alloc(Math.min(this.#bodyLength, Math.max(filled, body.length * 2)));
       grown.set(body.subarray(0, this.#bodyCount));
       body = grown;
       this.#body = grown;
