@@ -65,6 +65,8 @@ export type {
   KeyCondition,
   KeyEvent,
   Keys,
+  LiveMap,
+  LiveMapOptions,
   PutOpOptions,
   PutOptions,
   PutResult,
