@@ -15,6 +15,7 @@ import { addSecret } from './cluster/secret.js';
 import { addFolders, addSnapshot } from './folder/folder-options.js';
 import { addKeys } from './keys/key-options.js';
 import { addLease, addLock } from './locks/lock-options.js';
+import { addGroup, addWork } from './records/group-options.js';
 import { addLog, addStream } from './records/record-options.js';
 import { addDev } from './server/dev.js';
 import { addDoctor } from './server/doctor.js';
@@ -43,6 +44,8 @@ export function buildShellProgram(ending: Ending, stream: string): Command {
 function addCommands(program: Command, ending: Ending, stream: string): void {
   addLog(program, stream);
   addStream(program);
+  addWork(program, ending);
+  addGroup(program);
   addKeys(program);
   addLease(program);
   addLock(program, ending);
@@ -103,6 +106,7 @@ Examples:
   quorate query --follow                            list all records, then wait for new ones
   quorate read --since 10m                          list the records of the last ten minutes
   quorate lock backup -- ./backup.sh                run a command on one machine at a time
+  quorate work jobs -- ./job.sh                     run a command for each record of a queue
   quorate status -t 10.0.0.4:5555,10.0.0.5:5555     show the state of the cluster`;
 
 function addShell(program: Command): void {

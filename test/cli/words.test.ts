@@ -44,7 +44,7 @@ test('targets add up', () => {
  * settings of a server with each other (server/config). */
 const notNames: ReadonlySet<string> = new Set([
   ...['put key', 'put value', 'get key', 'delete key', 'range prefix', 'watch key', 'txn json'],
-  ...['append data', 'append -c, --content <data>', 'elect value'],
+  ...['add key', 'work command', 'append data', 'append -c, --content <data>', 'elect value'],
   ...['lock command', 'elect command', 'suggest words', 'set words', 'help command'],
 ]);
 

@@ -63,6 +63,11 @@ export function readCount(text: string): number {
   return value;
 }
 
+/** A whole number, which may be negative. */
+export function readInteger(text: string): number {
+  return text.startsWith('-') ? 0 - readWhole(text.slice(1)) : readWhole(text);
+}
+
 /** A whole number, at least 0. */
 export function readWhole(text: string): number {
   const value = Number(text);
@@ -103,6 +108,14 @@ export function readAge(text: string): number {
   return millis;
 }
 
+/** Checks the words of a command: Node can pass on only UTF-8. */
+export function passable(words: readonly string[]): readonly string[] {
+  const odd = words.findIndex((word) => !word.isWellFormed());
+  if (odd === -1) return words;
+  const what = odd === 0 ? 'the name of the command' : `argument ${odd} of the command`;
+  throw new UsageError(`${what} is not UTF-8 and cannot be passed on: use a script`);
+}
+
 const keyName = 'QUORATE_FENCE';
 const tokenName = 'QUORATE_TOKEN';
 
@@ -118,6 +131,25 @@ export function heldFence(): { readonly fence?: Fence } {
   const token = Number(process.env[tokenName]);
   if (Number.isSafeInteger(token) && token > 0) return { fence: { key, token } };
   throw new UsageError(`${keyName} is set, but ${tokenName} is not a valid token; unset both`);
+}
+
+/** The option that makes a write safe to repeat. */
+export interface IdempotencyFlags {
+  readonly idempotencyKey?: string;
+}
+
+/** Adds `--idempotency-key`. */
+export function addIdempotency(command: Command): Command {
+  const help = 'write only once, even if the command is repeated within 24 hours';
+  return command.option('--idempotency-key <text>', help, readName);
+}
+
+/** Options without those that are undefined, which the client refuses where it matters. */
+export function defined<Options extends object>(
+  options: Options,
+): { [Name in keyof Options]?: Exclude<Options[Name], undefined> } {
+  const entries = Object.entries(options).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as ReturnType<typeof defined<Options>>;
 }
 
 /** The consistency of a read, as in the client library. */

@@ -1,5 +1,5 @@
 /**
- * `quorate put`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
+ * `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
  */
 
 import { commandBytesMax } from '../../base/limits.js';
@@ -11,7 +11,13 @@ import type {
   Transaction,
   WatchedRevision,
 } from '../../client/types/key-shapes.js';
-import { consistencyOf, type FreshnessFlags, heldFence } from '../base/arguments.js';
+import {
+  consistencyOf,
+  defined,
+  type FreshnessFlags,
+  heldFence,
+  type IdempotencyFlags,
+} from '../base/arguments.js';
 import {
   type CommandContext,
   type GlobalOptions,
@@ -34,8 +40,14 @@ export type Choice =
   | { readonly prefix: Uint8Array }
   | { readonly from: Uint8Array; readonly to?: Uint8Array };
 
+/** Options of `add`. */
+export interface AddFlags extends IdempotencyFlags {
+  /** Milliseconds. */
+  readonly ttl?: number;
+}
+
 /** Options of `put`. */
-export interface PutFlags {
+export interface PutFlags extends AddFlags {
   readonly ifRevision?: number;
   readonly lease?: number;
   readonly keepLease?: true;
@@ -85,9 +97,12 @@ export interface WatchFlags {
 export async function putKey(
   { client, json, timeoutMillis }: CommandContext,
   { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array },
-  { ifRevision, lease = 0, keepLease, previous, sequential }: PutFlags,
+  { ifRevision, lease, keepLease, previous, sequential, ttl, idempotencyKey }: PutFlags,
 ): Promise<void> {
-  const options = { timeoutMillis, lease, ...heldFence() };
+  const options = {
+    ...defined({ timeoutMillis, lease, ttlMillis: ttl, idempotencyKey }),
+    ...heldFence(),
+  };
   if (sequential === true) {
     const made = await client.putSequential(key, value, options);
     if (json) printJson({ ...made, ...jsonBytes('key', made.key) });
@@ -98,13 +113,25 @@ export async function putKey(
   const result = await client.put(key, value, {
     ...options,
     ...condition,
-    lease: keepLease ? 'keep' : lease,
+    ...(keepLease && { lease: 'keep' }),
     prevKv: previous === true,
   });
   const { prevKv: before, ...reported } = result;
   const previously = before === null ? {} : { previous: pairJson(before) };
   if (json) printJson({ ...jsonBytes('key', key), ...reported, ...previously });
   else print(`revision ${result.revision}${beforeText(before)}`);
+}
+
+/** Adds to the number in a key, and prints the sum. */
+export async function addToKey(
+  { client, json, timeoutMillis }: CommandContext,
+  { key, amount }: { readonly key: Uint8Array; readonly amount: number },
+  { ttl, idempotencyKey }: AddFlags,
+): Promise<void> {
+  const options = { ...defined({ timeoutMillis, ttlMillis: ttl, idempotencyKey }), ...heldFence() };
+  const value = await client.add(key, amount, options);
+  if (json) printJson({ ...jsonBytes('key', key), value });
+  else print(String(value));
 }
 
 /**
@@ -251,8 +278,9 @@ function revisionJson({ revision, events }: WatchedRevision): object {
 export async function doTransaction(
   { client, timeoutMillis }: CommandContext,
   transaction: Transaction,
+  { idempotencyKey }: IdempotencyFlags = {},
 ): Promise<void> {
-  const options = { timeoutMillis, ...heldFence() };
+  const options = { ...defined({ timeoutMillis, idempotencyKey }), ...heldFence() };
   const { succeeded, revision, results } = await client.txn(transaction, options);
   printJson({ succeeded, revision, results: results.map(plain) });
 }

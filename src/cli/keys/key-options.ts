@@ -1,15 +1,19 @@
 /**
- * Options of `quorate put`, `get`, `delete`, `range`, `watch`, `txn` and `compact`. What they do is
- * in key-commands.ts, which is loaded when one of them is called.
+ * Options of `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`. What
+ * they do is in key-commands.ts, which is loaded when one of them is called.
  */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   addFreshness,
+  addIdempotency,
   emptyText,
   examples,
+  type IdempotencyFlags,
+  readAge,
   readCount,
   readDuration,
+  readInteger,
   readWhole,
 } from '../base/arguments.js';
 import { type GlobalOptions, withClient } from '../base/context.js';
@@ -19,6 +23,7 @@ import { argumentBytes } from '../text/argument-bytes.js';
 import { addDataOptions, type DataFlags, givenData } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
 import type {
+  AddFlags,
   Choice,
   DeleteFlags,
   PutFlags,
@@ -40,20 +45,20 @@ interface ChoiceFlags {
 /** Adds the commands. */
 export function addKeys(program: Command): void {
   addPut(program);
+  addAdd(program);
   addGet(program);
   addDelete(program);
   addRange(program);
   addWatch(program);
-  program
-    .command('txn')
+  addIdempotency(program.command('txn'))
     .argument('[json]', 'the transaction (default: standard input)')
     .description('run a transaction, given as JSON')
     .addHelpText('after', examples(`txn '${sampleTransaction}'`, 'txn < transfer.json'))
     .action(async (text: string | undefined, _options: unknown, command: Command) => {
-      const options = command.optsWithGlobals<GlobalOptions>();
+      const options = command.optsWithGlobals<With<IdempotencyFlags>>();
       const { doTransaction, givenTransaction } = await import('./key-commands.js');
       const transaction = await givenTransaction(text, options);
-      await withClient(options, (context) => doTransaction(context, transaction));
+      await withClient(options, (context) => doTransaction(context, transaction, options));
     });
   program
     .command('compact')
@@ -87,6 +92,11 @@ function addPut(program: Command): void {
         'sequential',
       ]),
     )
+    .addOption(
+      new Option('--ttl <time>', 'delete the key after this time, unless it is written again')
+        .argParser(readAge)
+        .conflicts(['lease', 'keepLease']),
+    )
     .option('--previous', 'also print the previous value')
     .addOption(
       new Option(
@@ -94,7 +104,7 @@ function addPut(program: Command): void {
         'create a new key: KEY followed by an increasing number',
       ).conflicts(['ifRevision', 'previous']),
     );
-  addDataOptions(put)
+  addDataOptions(addIdempotency(put))
     .addHelpText(
       'after',
       examples(
@@ -102,6 +112,7 @@ function addPut(program: Command): void {
         'put cert - < cert.pem',
         'put -- "$KEY" "$VALUE"                # after -- both are taken literally',
         'put lock me --if-revision 0',
+        'put session/7 ann --ttl 30m',
         'put jobs/ mail --sequential',
       ),
     )
@@ -116,6 +127,23 @@ function addPut(program: Command): void {
       const value = await givenData(argument, options);
       const { putKey } = await import('./key-commands.js');
       await withClient(options, (context) => putKey(context, { key, value }, options));
+    });
+}
+
+function addAdd(program: Command): void {
+  const add = program
+    .command('add')
+    .argument('<key>')
+    .argument('<amount>', 'a whole number, which may be negative', readInteger)
+    .description('add to the number in a key, and print the sum')
+    .option('--ttl <time>', 'if this creates the key, delete it after this time', readAge);
+  addIdempotency(add)
+    .addHelpText('after', examples('add visits 1', 'add stock -3', 'add requests/ann 1 --ttl 1m'))
+    .action(async (_key: string, amount: number, _options: unknown, command: Command) => {
+      const options = command.optsWithGlobals<With<AddFlags>>();
+      const key = keyAt(command);
+      const { addToKey } = await import('./key-commands.js');
+      await withClient(options, (context) => addToKey(context, { key, amount }, options));
     });
 }
 

@@ -3,11 +3,10 @@
  * Ctrl-C, or print the leader. Whatever ends them, they first release what they hold.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { constants } from 'node:os';
 import type { Leadership, Lock } from '../../client/calls/lock-calls.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
 import { fenceEnvironment } from '../base/arguments.js';
+import { ChildCommand, endSignals, graceShare } from '../base/child-command.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
 import { CommandError, exitCodes } from '../base/faults.js';
 import { withOutageNotice } from '../base/outage-notice.js';
@@ -146,17 +145,7 @@ class Interrupts {
   }
 }
 
-/** The command is asked to end when this share of the TTL remains. */
-const graceShare = 1 / 3;
 const lookMillis = 50;
-/** Longest delay that Node's timers support. */
-const timerMillisMax = 2 ** 31 - 1;
-
-/** Exit codes as in shells: the command was not found; a signal ended it (plus its number). */
-const notFoundCode = 127;
-const signalledCode = 128;
-
-const passedOn = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
  * Runs `words` to the end. @param ttlMillis the TTL of the lock or leadership
@@ -165,55 +154,20 @@ const passedOn = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
  */
 async function runHeld(
   held: Lock | Leadership,
-  [file = '', ...words]: readonly string[],
+  words: readonly string[],
   ttlMillis: number,
 ): Promise<number> {
-  const isInFront = process.stdin.isTTY === true;
-  const environment = { ...process.env, ...fenceEnvironment(held) };
-  const child = spawn(file, words, { stdio: 'inherit', detached: !isInFront, env: environment });
-  const send = (signal: NodeJS.Signals): void => signalTo(child, signal, isInFront);
-  const pass = (signal: NodeJS.Signals): void => {
-    if (!isInFront || signal === 'SIGTERM') send(signal);
-  };
-  for (const signal of passedOn) process.on(signal, pass);
-  const graceMillis = ttlMillis * graceShare;
-  let killing: NodeJS.Timeout | undefined;
+  const child = new ChildCommand(words, { environment: fenceEnvironment(held) });
+  for (const signal of endSignals) process.on(signal, child.pass);
   const looking = setInterval(() => {
-    const { remainingMillis } = held;
-    if (killing !== undefined || remainingMillis > graceMillis) return;
-    send('SIGTERM');
-    killing = setTimeout(send, Math.min(remainingMillis, timerMillisMax), 'SIGKILL');
+    if (held.remainingMillis <= ttlMillis * graceShare) child.stop(held.remainingMillis);
   }, lookMillis);
   try {
-    const code = await exitOf(child, file);
-    if (killing === undefined) return code;
+    const code = await child.exited;
+    if (!child.wasStopped) return code;
     throw new CommandError('the lock was lost, so the command was stopped');
   } finally {
     clearInterval(looking);
-    clearTimeout(killing);
-    for (const signal of passedOn) process.off(signal, pass);
+    for (const signal of endSignals) process.off(signal, child.pass);
   }
-}
-
-function signalTo({ pid }: ChildProcess, signal: NodeJS.Signals, isInFront: boolean): void {
-  if (pid === undefined) return;
-  try {
-    process.kill(isInFront ? pid : -pid, signal);
-  } catch (error) {
-    // It has already ended.
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
-}
-
-function exitOf(child: ChildProcess, file: string): Promise<number> {
-  return new Promise((resolve, reject) => {
-    child.once('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') return reject(new CommandError(`${file}: ${error.message}`));
-      process.stderr.write(`quorate: command not found: "${file}"\n`);
-      resolve(notFoundCode);
-    });
-    child.once('exit', (code, signal) => {
-      resolve(code ?? signalledCode + (signal === null ? 0 : constants.signals[signal]));
-    });
-  });
 }

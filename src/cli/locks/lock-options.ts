@@ -9,6 +9,7 @@ import {
   consistencyOf,
   examples,
   type FreshnessFlags,
+  passable,
   readAge,
   readCount,
   readName,
@@ -94,14 +95,6 @@ async function onLock(
 ): Promise<void> {
   const commands = await import('./lock-commands.js');
   await withClient(command.optsWithGlobals<GlobalOptions>(), (context) => run(commands, context));
-}
-
-/** Checks the words of a command: Node can pass on only UTF-8. */
-function passable(words: readonly string[]): readonly string[] {
-  const odd = words.findIndex((word) => !word.isWellFormed());
-  if (odd === -1) return words;
-  const what = odd === 0 ? 'the name of the command' : `argument ${odd} of the command`;
-  throw new UsageError(`${what} is not UTF-8 and cannot be passed on: use a script`);
 }
 
 /** Identifies this process to others that find the lock taken. */

@@ -3,6 +3,7 @@
  * in progress at once. Input is bytes: a line is everything up to a newline. Reading stops at the
  * first record that is refused or too large. The records before it stay, and the message counts
  * them. With `--expect-seq N` the first line must get sequence number N, the next N + 1, and so on.
+ * With `--idempotency-key K` the lines have the idempotency keys K/1, K/2, and so on.
  */
 
 import { fstatSync } from 'node:fs';
@@ -92,9 +93,11 @@ class Pipeline {
     this.#underWayBytes += record.length;
     this.#asked += 1;
     const line = this.#asked;
-    const { expectSeq } = this.#options;
+    const { expectSeq, idempotencyKey } = this.#options;
     const place = typeof expectSeq === 'number' ? { expectSeq: expectSeq + line - 1 } : {};
-    this.#client.append(record, { ...this.#options, ...place }).then(
+    const once =
+      idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${line}` };
+    this.#client.append(record, { ...this.#options, ...place, ...once }).then(
       (result) => this.#succeeded(record, result),
       (error: unknown) => this.#failed(record, line, error),
     );

@@ -3,20 +3,23 @@
  * direction, or as they arrive.
  */
 
-import type { ReadResult } from '../../client/types/calls.js';
-import type { Consistency } from '../base/arguments.js';
+import type { FollowOptions, ReadResult } from '../../client/types/calls.js';
+import { type Consistency, defined } from '../base/arguments.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { shownData } from '../text/notation.js';
-import { jsonBytes } from '../text/printable.js';
+import { jsonBytes, printable } from '../text/printable.js';
 
-type StreamRecord = ReadResult['records'][number];
+/** It has the name of its stream if a prefix is followed. */
+type StreamRecord = ReadResult['records'][number] & { readonly stream?: string };
 
 const pageRecords = 1000;
 
 /** What to read. */
 export interface ReadWords {
   readonly stream: string;
+  /** Only the records with this key. */
+  readonly key?: string;
   /** Null: from the first record kept, or backwards from the last. */
   readonly from: number | null;
   /** Instead of `from`: milliseconds since 1970. */
@@ -30,7 +33,7 @@ export interface ReadWords {
 /** Prints existing records. */
 export async function readRecords(context: CommandContext, words: ReadWords): Promise<void> {
   const { client, timeoutMillis, timeoutMillisEach } = context;
-  const { stream, backwards, consistency } = words;
+  const { stream, key, backwards, consistency } = words;
   let left = words.limit ?? Number.POSITIVE_INFINITY;
   let start: { from?: number; since?: number } =
     words.sinceMillis === null ? place(words.from) : { since: words.sinceMillis };
@@ -40,7 +43,7 @@ export async function readRecords(context: CommandContext, words: ReadWords): Pr
     const limit = Math.min(left, pageRecords);
     const timeout = end === null ? timeoutMillis : timeoutMillisEach;
     const options = { stream, backwards, limit, consistency, timeoutMillis: timeout } as const;
-    const page: ReadResult = await client.read({ ...options, ...start });
+    const page: ReadResult = await client.read({ ...options, ...start, ...defined({ key }) });
     end ??= page.nextSeq;
     const last = page.records.at(-1);
     if (last === undefined) return;
@@ -56,14 +59,14 @@ export async function readRecords(context: CommandContext, words: ReadWords): Pr
 /** Prints existing and new records, until Ctrl-C or until `limit` is reached. */
 export async function followRecords(
   context: CommandContext,
-  words: Pick<ReadWords, 'stream' | 'from' | 'limit'>,
+  words: Pick<ReadWords, 'from' | 'limit'> & Pick<FollowOptions, 'stream' | 'key' | 'prefix'>,
   show = showTimed,
 ): Promise<void> {
   const { client, json, interrupt } = context;
-  const { stream, from, limit } = words;
+  const { from, limit, ...source } = words;
   let left = limit ?? Number.POSITIVE_INFINITY;
   await withOutageNotice(context, async () => {
-    for await (const record of client.follow({ stream, ...place(from), ...interrupt })) {
+    for await (const record of client.follow({ ...source, ...place(from), ...interrupt })) {
       show(record, json);
       await taken();
       left -= 1;
@@ -78,15 +81,16 @@ function place(from: number | null): { readonly from?: number } {
 }
 
 /** A record as JSON. */
-function recordJson({ seq, index, term, timeMillis, data }: StreamRecord): object {
+function recordJson({ stream, seq, index, term, timeMillis, key, data }: StreamRecord): object {
   const time = new Date(timeMillis).toISOString();
-  return { seq, index, term, time, ...jsonBytes('data', data) };
+  return { stream, seq, index, term, time, key, ...jsonBytes('data', data) };
 }
 
 function showTimed(record: StreamRecord, json: boolean): void {
-  const { seq, timeMillis, data } = record;
+  const { stream, seq, timeMillis, data } = record;
+  const name = stream === undefined ? '' : `${printable(stream)}  `;
   if (json) printJson(recordJson(record));
-  else print(`${seq}  ${new Date(timeMillis).toISOString()}  ${shownData(data)}`);
+  else print(`${name}${seq}  ${new Date(timeMillis).toISOString()}  ${shownData(data)}`);
 }
 
 /** Options of `query`. */

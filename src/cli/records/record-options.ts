@@ -3,13 +3,17 @@
  * append.ts, read.ts and stream-commands.ts.
  */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import type { AppendOptions } from '../../client/types/calls.js';
 import {
   addFreshness,
+  addIdempotency,
   consistencyOf,
+  defined,
   examples,
   type FreshnessFlags,
   heldFence,
+  type IdempotencyFlags,
   readAge,
   readCount,
   readName,
@@ -31,10 +35,14 @@ export function addLog(program: Command, stream: string): void {
   addFollow(program, stream);
 }
 
-interface AppendFlags extends DataFlags {
+interface AppendFlags extends DataFlags, IdempotencyFlags {
   readonly content?: string;
   readonly stream: string;
+  readonly key?: string;
+  /** Milliseconds. */
+  readonly delay?: number;
   readonly expectSeq?: number;
+  readonly expectLast?: number;
   readonly fence?: number;
   readonly view?: number;
 }
@@ -46,10 +54,17 @@ function addAppend(program: Command, stream: string): void {
     .description('append a record to a stream, or each line of standard input')
     .option('-c, --content <data>', 'the record; "-" appends each line of standard input')
     .option('-s, --stream <name>', 'the stream to append to', readName, stream)
+    .option('--key <text>', 'the entity that the record belongs to', readName)
+    .option('--delay <time>', 'workers get the record only after this time, such as 10m', readAge)
     .option('--expect-seq <n>', 'only if the first record gets this sequence number', readCount)
+    .addOption(
+      new Option('--expect-last <seq>', 'only if this is the last record of --key; 0: it has none')
+        .argParser(readWhole)
+        .conflicts('expectSeq'),
+    )
     .option('--fence <n>', 'only if the stream has seen no greater fencing token', readCount)
     .option('--view <n>', 'only if this is the newest view, and it is open', readCount);
-  addDataOptions(append)
+  addDataOptions(addIdempotency(append))
     .addHelpText(
       'after',
       examples(
@@ -58,6 +73,8 @@ function addAppend(program: Command, stream: string): void {
         'append --file photo.jpg               # one record',
         'append --json -c hello',
         'append -c hello --expect-seq 4',
+        'append paid -s orders --key order7 --expect-last 12',
+        'append remind -s jobs --delay 1h --idempotency-key remind-ann',
         'append -c hello -s orders --fence 7 --view 2',
       ),
     )
@@ -65,22 +82,30 @@ function addAppend(program: Command, stream: string): void {
       const options = command.optsWithGlobals<GlobalOptions & AppendFlags>();
       const argument = recordArgument(command, options);
       const isLines = argument?.text === '-' && !argument.isLiteral;
+      const conditions = appendOptions(options, isLines);
       const input = isLines ? standardInput(options) : await givenData(argument, options);
       const { appendLines, appendOne } = await import('./append.js');
-      const { expectSeq, fence, view, encoded } = options;
-      const conditions = {
-        stream: options.stream,
-        ...(expectSeq === undefined ? {} : { expectSeq }),
-        ...(fence === undefined ? heldFence() : { fence }),
-        ...(view === undefined ? {} : { view }),
-      };
-      const recordOf = encoded && ((line: Uint8Array) => dataOf(textOfBytes(line)));
+      const recordOf = options.encoded && ((line: Uint8Array) => dataOf(textOfBytes(line)));
       await withClient(options, (context) =>
         input instanceof Uint8Array
           ? appendOne(context, input, conditions)
           : appendLines(context, input, conditions, recordOf),
       );
     });
+}
+
+/** @param isLines each line of standard input is a record. @throws UsageError */
+function appendOptions(flags: AppendFlags, isLines: boolean): AppendOptions {
+  const { stream, key, delay, expectLast, fence, view, idempotencyKey } = flags;
+  if (expectLast !== undefined && key === undefined)
+    throw new UsageError('--expect-last needs --key');
+  if (expectLast !== undefined && isLines)
+    throw new UsageError('--expect-last is for one record, not for each line of standard input');
+  const expectSeq = expectLast === undefined ? flags.expectSeq : { lastOfKey: expectLast };
+  return {
+    ...defined({ stream, key, delayMillis: delay, expectSeq, view, idempotencyKey }),
+    ...(fence === undefined ? heldFence() : { fence }),
+  };
 }
 
 /** The record, from the argument or from -c; null: it is in a file. @throws UsageError */
@@ -132,6 +157,7 @@ interface ReadFlags extends FreshnessFlags {
   /** Milliseconds since 1970. */
   readonly since?: number;
   readonly reverse?: true;
+  readonly key?: string;
   readonly limit?: number;
 }
 
@@ -143,6 +169,7 @@ function addRead(program: Command, stream: string): void {
     .option('--since <time>', 'begin at a time, such as 10m (ago) or 2026-11-20T06:00Z', readSince)
     .option('-r, --reverse', 'list backwards, from the newest, from --from, or from before --since')
     .option('--limit <n>', 'maximum number of records (default: all)', readCount)
+    .option('--key <text>', 'only records with this key', readName)
     .option('-s, --stream <name>', 'the stream to read', readName, stream);
   addFreshness(made)
     .addHelpText(
@@ -159,6 +186,7 @@ function addRead(program: Command, stream: string): void {
         readRecords(context, {
           stream: options.stream,
           from: options.from ?? null,
+          ...defined({ key: options.key }),
           sinceMillis: options.since ?? null,
           backwards: options.reverse === true,
           limit: options.limit ?? null,
@@ -174,18 +202,23 @@ function addFollow(program: Command, stream: string): void {
     .description('list records, then print new ones until Ctrl-C')
     .option('--from <seq>', 'first sequence number (default: the oldest record)', readCount)
     .option('--limit <n>', 'stop after this many records', readCount)
+    .option('--key <text>', 'only records with this key', readName)
     .option('-s, --stream <name>', 'the stream to follow', readName, stream)
-    .addHelpText('after', examples('follow', 'follow -s orders --from 100 --json'))
+    .addOption(
+      new Option('--prefix <text>', 'follow all streams whose names begin with this')
+        .argParser(readName)
+        .conflicts(['stream', 'from', 'key']),
+    )
+    .addHelpText(
+      'after',
+      examples('follow', 'follow -s orders --from 100 --json', 'follow --prefix orders/'),
+    )
     .action(async (_options: unknown, command: Command) => {
-      const options = command.optsWithGlobals<GlobalOptions & ReadFlags>();
+      const options = command.optsWithGlobals<GlobalOptions & ReadFlags & { prefix?: string }>();
+      const { prefix, key, from = null, limit = null } = options;
+      const source = prefix === undefined ? defined({ stream: options.stream, key }) : { prefix };
       const { followRecords } = await import('./read.js');
-      await withClient(options, (context) =>
-        followRecords(context, {
-          stream: options.stream,
-          from: options.from ?? null,
-          limit: options.limit ?? null,
-        }),
-      );
+      await withClient(options, (context) => followRecords(context, { ...source, from, limit }));
     });
 }
 

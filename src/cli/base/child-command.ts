@@ -1,0 +1,97 @@
+/**
+ * Runs the command that `lock`, `elect` and `work` get after `--`. Unless it reads from the
+ * terminal, it has a process group of its own, so that a signal also reaches what it has started.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { constants } from 'node:os';
+import { CommandError } from './faults.js';
+
+/** Signals that ask a process to end. */
+export const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** A command has this share of the TTL to end after SIGTERM. */
+export const graceShare = 1 / 3;
+
+/** Longest delay that Node's timers support. */
+const timerMillisMax = 2 ** 31 - 1;
+
+/** Exit codes as in shells: the command was not found; a signal ended it (plus its number). */
+const notFoundCode = 127;
+const signalledCode = 128;
+
+/** How to run a command. */
+export interface ChildOptions {
+  /** Added to the environment of this process. */
+  readonly environment: Readonly<Record<string, string>>;
+  /** All of its standard input. @default it shares that of this process */
+  readonly input?: Uint8Array;
+  /** Where its standard output goes. @default to that of this process */
+  readonly output?: NodeJS.WriteStream;
+}
+
+/** A running command. */
+export class ChildCommand {
+  /** Its exit code. Rejects with a CommandError if the file exists but cannot be run. */
+  readonly exited: Promise<number>;
+  readonly #child: ChildProcess;
+  readonly #isInFront: boolean;
+  #killing: NodeJS.Timeout | undefined;
+
+  constructor([file = '', ...words]: readonly string[], options: ChildOptions) {
+    const { environment, input, output = 'inherit' } = options;
+    this.#isInFront = input === undefined && process.stdin.isTTY === true;
+    this.#child = spawn(file, words, {
+      stdio: [input === undefined ? 'inherit' : 'pipe', output, 'inherit'],
+      detached: !this.#isInFront,
+      env: { ...process.env, ...environment },
+    });
+    // A command does not have to read its input.
+    this.#child.stdin?.on('error', () => {}).end(input);
+    this.exited = exitOf(this.#child, file).finally(() => clearTimeout(this.#killing));
+  }
+
+  get hasStarted(): boolean {
+    return this.#child.pid !== undefined;
+  }
+
+  get wasStopped(): boolean {
+    return this.#killing !== undefined;
+  }
+
+  /** Passes on a signal that this process got, unless the terminal has sent it to both. */
+  readonly pass = (signal: NodeJS.Signals): void => {
+    if (!this.#isInFront || signal === 'SIGTERM') this.#send(signal);
+  };
+
+  /** Sends SIGTERM now, and SIGKILL after `graceMillis`. Repeating it has no effect. */
+  stop(graceMillis: number): void {
+    if (this.wasStopped) return;
+    this.#send('SIGTERM');
+    this.#killing = setTimeout(() => this.#send('SIGKILL'), Math.min(graceMillis, timerMillisMax));
+  }
+
+  #send(signal: NodeJS.Signals): void {
+    const { pid } = this.#child;
+    if (pid === undefined) return;
+    try {
+      process.kill(this.#isInFront ? pid : -pid, signal);
+    } catch (error) {
+      // It has already ended.
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
+  }
+}
+
+function exitOf(child: ChildProcess, file: string): Promise<number> {
+  return new Promise((resolve, reject) => {
+    child.once('error', (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') return reject(new CommandError(`${file}: ${error.message}`));
+      process.stderr.write(`quorate: command not found: "${file}"\n`);
+      resolve(notFoundCode);
+    });
+    child.once('exit', (code, signal) => {
+      resolve(code ?? signalledCode + (signal === null ? 0 : constants.signals[signal]));
+    });
+  });
+}
