@@ -25,7 +25,7 @@ type Row = readonly [
 ];
 
 const rows: readonly Row[] = [
-  [{}, ['appends', 'reads', 'failover', 'storage', 'keys'], [...storage, ...store]],
+  [{}, ['appends', 'reads', 'failover', 'queue', 'storage', 'keys'], [...storage, ...store]],
   [{ ONLY: 'reads' }, ['reads'], []],
   [{ ONLY: 'keys' }, ['keys'], store],
   [{ ONLY: 'storage', PART: 'snapshot,index' }, ['storage'], ['index', 'snapshot']],

@@ -8,7 +8,7 @@ import type { Settings } from './settings.js';
 import { type StorageOptions, storagePieces } from './storage.js';
 
 /** Parts that can be asked for alone, in the order in which they are measured. */
-export const benchParts = ['appends', 'reads', 'failover', 'storage', 'keys'] as const;
+export const benchParts = ['appends', 'reads', 'failover', 'queue', 'storage', 'keys'] as const;
 
 /** One of them. */
 export type BenchPart = (typeof benchParts)[number];
@@ -32,6 +32,7 @@ export interface BenchOptions {
 const perLoadSeconds = 1;
 const perRoundSeconds = 15;
 const perKillSeconds = 2;
+const queueSeconds = 45;
 /** Of each piece, measured with the sizes that are the default. */
 const perStoragePieceSeconds = 100;
 const perKeysPieceSeconds = 80;
@@ -84,6 +85,7 @@ export function expectedSeconds(options: BenchOptions): number {
   return (
     (points.length > 0 ? rounds * round : 0) +
     (parts.includes('failover') ? kills * perKillSeconds : 0) +
+    (parts.includes('queue') ? queueSeconds : 0) +
     storage.pieces.length * perStoragePieceSeconds +
     keys.pieces.length * perKeysPieceSeconds
   );

@@ -1,12 +1,12 @@
 /**
  * `make bench`: what Quorate does on this machine. Three servers on loopback, each with its own
  * folder and synchronous writes, links encrypted; one client in a process of its own: appends,
- * reads and fail-overs, beside the floor. Then what a long log, snapshots and starts cost
- * (storage.ts), and keys, watches and leases (keys.ts), beside their goals. Exit code 0 when
- * everything was measured, whatever the figures.
+ * reads and fail-overs, beside the floor. Then a queue (queue.ts), what a long log, snapshots and
+ * starts cost (storage.ts), and keys, watches and leases (keys.ts), beside their goals. Exit code 0
+ * when everything was measured, whatever the figures.
  *
- * Settings, from the environment: ONLY=appends,reads,failover,storage,keys; SECONDS of each load
- * (3), ROUNDS (3), KILLS (20), JSON=FILE for every figure of every round. With ONLY=storage or
+ * Settings, from the environment: ONLY=appends,reads,failover,queue,storage,keys; SECONDS of each
+ * load (3), ROUNDS (3), KILLS (20), JSON=FILE for every figure of every round. With ONLY=storage or
  * ONLY=keys also PART, and sizes: bench-options.ts.
  */
 
@@ -27,6 +27,7 @@ import {
   type Sample,
   warmUp,
 } from './points.js';
+import { measureQueue, queueTable } from './queue.js';
 import { type Findings, failOverLines, memoryLine, throughputTable } from './report.js';
 import { Settings } from './settings.js';
 import { benchStorage } from './storage.js';
@@ -57,6 +58,7 @@ async function bench(scene: Scene): Promise<void> {
     memoryIdle: null,
     memoryAfter: null,
     failOvers: [],
+    queue: null,
     storage: null,
     keys: null,
   };
@@ -78,6 +80,15 @@ async function bench(scene: Scene): Promise<void> {
     const failOvers = await measureKills(scene);
     keep({ failOvers });
     reporter.show(`\n${await failOverLines(failOvers)}`);
+  }
+  if (parts.includes('queue')) {
+    reporter.step('A queue with 1 and with 8 workers');
+    const servers = await cluster(scene);
+    const queue = await measureQueue(servers, options.seconds, (line) => reporter.say(line));
+    await servers.stopAll();
+    keep({ queue });
+    reporter.show(`\n${await queueTable(queue)}`);
+    reporter.show('µs: CPU time of one job with 8 workers, all servers together and all workers');
   }
   if (options.storage.pieces.length > 0) {
     keep({ storage: await benchStorage(scene, options.storage) });

@@ -9,6 +9,7 @@ import type { FailOver } from './failover.js';
 import type { KeysFindings } from './keys.js';
 import type { Machine } from './machine.js';
 import { medianOf, type Point, pressureOf, type Sample, spreadOf } from './points.js';
+import type { QueueRow } from './queue.js';
 import type { StorageFindings } from './storage.js';
 
 /** A fail-over must have its median below, milliseconds. */
@@ -29,6 +30,7 @@ export interface Findings {
   readonly memoryAfter: readonly number[] | null;
   readonly failOvers: readonly FailOver[];
   /** Null: not asked for, or not measured yet. */
+  readonly queue: readonly QueueRow[] | null;
   readonly storage: StorageFindings | null;
   readonly keys: KeysFindings | null;
 }
@@ -70,11 +72,11 @@ export function throughputTable(rows: readonly Row[]): Promise<string> {
 }
 
 /** CPU microseconds of one record; '?' where not known. */
-function cost(micros: number): string {
+export function cost(micros: number): string {
   return Number.isNaN(micros) ? '?' : micros.toFixed(1);
 }
 
-function validated(perSecond: number, floor: number | null): string {
+export function validated(perSecond: number, floor: number | null): string {
   if (floor === null) return '–';
   if (perSecond >= floor) return `${counted(floor)}: reached, ${(perSecond / floor).toFixed(1)}×`;
   return `${counted(floor)}: MISSED, ${Math.round((1 - perSecond / floor) * 100)} % short`;
