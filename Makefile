@@ -135,6 +135,7 @@ soak: ## Run the long suites as a whole, for hours: worlds, mutants, Node versio
 check-types: install-dev
 	@echo "types"
 	@$(TSC) -p tsconfig.json
+	@$(TSC) -p docs/examples/tsconfig.json
 
 check-pure: install-dev
 	@echo "purity: the pure ring without Node"
@@ -221,7 +222,7 @@ compose-test: install-dev ## Five servers in containers: kill the leader under l
 	@if docker info >/dev/null 2>&1; then exec $(NODE_TS) test/demo/compose-test.ts; \
 	else echo "compose-test is skipped: it needs a running Docker engine" >&2; fi
 
-bench: build ## Measure all, 15 minutes; ONLY=appends,reads,failover,storage,keys JSON=FILE
+bench: build ## Measure all, 15 minutes; ONLY=appends,reads,failover,queue,storage,keys JSON=FILE
 	@exec $(NODE_TS) test/bench/bench.ts
 
 bench-compare: build ## The same loads on Quorate, etcd and ZooKeeper, in turn; REPORT=FILE JSON=FILE

@@ -1,24 +1,47 @@
 /**
- * The programs of docs/examples against a real server: each does what its head says.
+ * The programs of docs/examples against three real servers: each does what its head says, also
+ * while leaders and programs are killed.
  */
 
-// time limit: 120 s
+// time limit: 240 s
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Servers } from './servers.js';
+import { freePort } from './free-port.js';
+import { type ServerProcess, Servers, within } from './servers.js';
 
-const servers = new Servers();
+const waitMillisMax = 60_000;
+
+const servers = new Servers(['--expect', '3']);
 const programs = new Set<ChildProcess>();
 test.before(async () => {
-  await servers.add('server1');
-  await servers.leader();
+  for (const name of ['server1', 'server2', 'server3']) await servers.place(name);
+  await Promise.all(servers.all.map((server) => servers.start(server)));
+  await servers.untilVoters(3);
 });
+test.after.each(killPrograms);
 test.after(async () => {
-  for (const program of programs) program.kill('SIGKILL');
+  killPrograms();
   await servers.stopAll();
 });
+
+function killPrograms(): void {
+  for (const program of programs) program.kill('SIGKILL');
+}
+
+const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+
+/** Kills the leader, and starts it again after `meanwhile`. */
+async function withoutLeader<T>(meanwhile: () => Promise<T>, known?: ServerProcess): Promise<T> {
+  const leader = known ?? (await servers.leader());
+  await leader.kill();
+  const result = await meanwhile();
+  await servers.start(leader);
+  await servers.untilVoters(3);
+  return result;
+}
 
 /** An example at work, and what it prints. */
 class Example {
@@ -29,7 +52,8 @@ class Example {
 
   constructor(file: string, ...words: readonly string[]) {
     const targets = servers.all.map(({ address }) => address).join(',');
-    this.process = spawn(process.execPath, [`docs/examples/${file}`, ...words], {
+    const loader = file.endsWith('.ts') ? ['--import', 'tsx'] : [];
+    this.process = spawn(process.execPath, [...loader, `docs/examples/${file}`, ...words], {
       env: { ...process.env, QUORATE_TARGETS: targets },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
@@ -43,7 +67,7 @@ class Example {
 
   /** Waits until it has printed something like this. */
   async says(pattern: RegExp): Promise<void> {
-    const late = setTimeout(() => this.process.kill('SIGKILL'), 20_000);
+    const late = setTimeout(() => this.process.kill('SIGKILL'), waitMillisMax);
     const found = new Promise<void>((resolve) => {
       this.#changed = () => {
         if (pattern.test(this.out)) resolve();
@@ -55,8 +79,13 @@ class Example {
     assert.match(this.out, pattern);
   }
 
+  async kill(): Promise<void> {
+    this.process.kill('SIGKILL');
+    await this.ended;
+  }
+
   async end(): Promise<string> {
-    assert.is(await this.ended, 0, this.out);
+    assert.is(await within(waitMillisMax, 'the end', this.ended), 0, this.out);
     return this.out;
   }
 }
@@ -85,61 +114,139 @@ test('daily job: started everywhere, done once', async () => {
   assert.is((await client.read({ stream: 'reports' })).records.length, 3);
 });
 
-test('work queue: each piece is done once, also that of a worker that died', async () => {
+test('the programs in TypeScript have at most 25 lines', () => {
+  const files = readdirSync('docs/examples').filter((file) => file.endsWith('.ts'));
+  assert.is(files.length, 5);
+  for (const file of files) {
+    const lines = readFileSync(`docs/examples/${file}`, 'utf8').trimEnd().split('\n');
+    assert.ok(lines.length <= 25, `${file} has ${lines.length} lines`);
+  }
+});
+
+test('job queue: each job has one result, although a producer, a worker and a leader die', async () => {
   const client = await servers.client();
-  const dead = await client.lease({ ttlMillis: 1000 });
-  await new Example('work-queue.mjs', 'add', 'a', 'b', 'c').end();
-  const { keys } = await client.range({ prefix: 'work/todo/' });
-  const first = Buffer.from(keys[0]?.key ?? '')
-    .toString()
-    .slice('work/todo/'.length);
-  await client.put(`work/taken/${first}`, '', { lease: dead.id });
-  const workers = [new Example('work-queue.mjs', 'work'), new Example('work-queue.mjs', 'work')];
-  await Promise.race(workers.map((worker) => worker.says(/: C\n/)));
-  await dead.revoke();
-  await Promise.race(workers.map((worker) => worker.says(/: A\n/)));
-  for (const worker of workers) worker.process.kill('SIGKILL');
-  const done = await client.range({ prefix: 'work/done/' });
+  const names = Array.from({ length: 120 }, (_, i) => `job${i + 1}`);
+  const producer = new Example('job-queue.ts', ...names);
+  await producer.says(/job10 is job 10\n/);
+  await producer.kill();
+  const doomed = new Example('job-queue.ts');
+  await doomed.says(/working on job1,/);
+  await doomed.kill();
+  const workers = [new Example('job-queue.ts'), new Example('job-queue.ts')];
+  const again = new Example('job-queue.ts', ...names);
+  await Promise.race(workers.map((worker) => worker.says(/working on/)));
+  await withoutLeader(() => again.end());
+  assert.is(again.out, names.map((name, i) => `${name} is job ${i + 1}\n`).join(''));
+  const signal = AbortSignal.timeout(waitMillisMax);
+  for await (const _ of client.follow({ stream: 'results', from: names.length, signal })) break;
+  // Nothing is left that could give another result.
+  const [group] = await client.groups({ stream: 'jobs' });
+  assert.is(group?.firstOpenSeq, names.length + 1);
+  const { records } = await client.read({ stream: 'results' });
   assert.equal(
-    done.keys.map(({ value }) => Buffer.from(value).toString()),
-    ['A', 'B', 'C'],
+    records.map(({ data }) => text(data)).sort(),
+    names.map((name) => name.toUpperCase()).sort(),
   );
-  assert.is((await client.range({ prefix: 'work/todo/' }, { countOnly: true })).count, 0);
+  await Promise.any(workers.map((worker) => worker.says(/delivery 2/)));
 });
 
-test('settings: as they stand, and as they change', async () => {
-  const client = await servers.client();
-  await client.put('settings/colour', 'red');
-  const example = new Example('settings.mjs');
-  await example.says(/colour: 'red'/);
-  await client.put('settings/colour', 'blue');
-  await example.says(/colour: 'blue'/);
-  await client.delete('settings/colour');
-  await example.says(/settings \{\}/);
-  example.process.kill('SIGKILL');
+test('service discovery: readers see exactly the instances that are alive', async () => {
+  const start = (...words: string[]) => new Example('service-discovery.ts', ...words);
+  const [reader, doomed, a, b] = [start(), start(), start('a:1'), start('b:1'), start('c:1')];
+  await Promise.all([reader, doomed].map((one) => one.says(/\[a:1, b:1, c:1\]\n$/)));
+  await Promise.all([doomed.kill(), a.kill()]);
+  // This one loses its lease, and must register again.
+  b.process.kill('SIGSTOP');
+  const late = start();
+  await withoutLeader(() => Promise.all([reader, late].map((one) => one.says(/\[c:1\]\n$/))));
+  b.process.kill('SIGCONT');
+  await Promise.all([reader, late].map((one) => one.says(/\[b:1, c:1\]\n$/)));
 });
 
-test('event log: each event counts once, also for a follower that died', async () => {
-  const add = (name: string, amount: string) =>
-    new Example('event-log.mjs', 'add', name, amount).end();
-  await add('ann', '5');
-  const one = new Example('event-log.mjs', 'follow');
-  await one.says(/after event 1: \{ ann: 5 \}/);
-  one.process.kill('SIGKILL');
-  await add('bob', '2');
-  await add('ann', '-1');
-  const again = new Example('event-log.mjs', 'follow');
-  await again.says(/from event 2: \{ ann: 5 \}\n(.*\n)*after event 3: \{ ann: 4, bob: 2 \}/);
-  const other = new Example('event-log.mjs', 'follow', 'other');
-  await other.says(/from event 1: \{\}\n(.*\n)*after event 3: \{ ann: 4, bob: 2 \}/);
-  other.process.kill('SIGKILL');
+test('live configuration: readers get each change whole and in order', async () => {
+  const start = (...words: string[]) => new Example('live-config.ts', ...words);
+  const change = (version: number) => start(`a=${version}`, `b=${version}`).end();
+  const [reader, doomed] = [start(), start()];
+  await Promise.all([reader, doomed].map((one) => one.says(/no settings/)));
+  await change(1);
+  await doomed.says(/b=1/);
+  await doomed.kill();
+  await withoutLeader(async () => {
+    await change(2);
+    await reader.says(/b=2/);
+  });
+  const late = start();
+  await late.says(/b=2/);
+  await change(3);
+  await Promise.all([reader, late].map((one) => one.says(/b=3\n/)));
+  const lines = (...versions: number[]) =>
+    versions.map((n) => `config/a=${n} config/b=${n}\n`).join('');
+  assert.is(reader.out, `no settings\n${lines(1, 2, 3)}`);
+  assert.is(late.out, lines(2, 3));
+});
 
-  // Someone else goes on under its name.
+test('accounts: each transfer is done once, and no account is overdrawn', async () => {
   const client = await servers.client();
-  await client.put('followers/sums', JSON.stringify({ next: 4, sums: {} }));
-  await add('ann', '1');
-  await again.says(/another follower works as sums/);
-  assert.not.match(await again.end(), /after event 4/);
+  const stream = 'accounts';
+  // More events than one read returns.
+  const { lastSeq } = await client.appendBatch(Array(1500).fill('1'), { stream, key: 'ann' });
+  const ids = ['t1', 't2', 't3', 't4', 't5'];
+  const startAll = () => ids.map((id) => new Example('accounts.ts', id, 'ann', id, '400'));
+  const leader = await servers.leader();
+  const first = startAll();
+  const signal = AbortSignal.timeout(waitMillisMax);
+  // The second record of the first transfer names its program.
+  for await (const { key } of client.follow({ stream, from: lastSeq + 2, signal })) {
+    await first[ids.indexOf(key ?? '')]?.kill();
+    break;
+  }
+  await withoutLeader(() => Promise.all(first.map(({ ended }) => ended)), leader);
+  const answers = await Promise.all(startAll().map((one) => one.end()));
+  for (const [at, { out }] of first.entries()) if (out !== '') assert.is(answers[at], out);
+  const paid = ids.filter((_, at) => answers[at] === 'transferred\n');
+  assert.is(paid.length, 3, answers.join(''));
+  const { records } = await client.read({ stream, from: lastSeq + 1 });
+  assert.equal(
+    records.map(({ key, data }) => `${key} ${text(data)}`).sort(),
+    [...paid.flatMap((id) => ['ann -400', `${id} 400`]), 'ann 0', 'ann 0'].sort(),
+  );
+  assert.is(new Set(records.map(({ index }) => index)).size, ids.length, 'one entry for each');
+});
+
+test('rate limiter: all servers together allow exactly the limit in each window', async () => {
+  const start = async (limit: number, seconds: number) => {
+    const port = await freePort();
+    const example = new Example('rate-limiter.ts', `${port}`, `${limit}`, `${seconds}`);
+    await example.says(/listening/);
+    const ask = async (path: string) => {
+      const response = await fetch(`http://127.0.0.1:${port}${path}`);
+      await response.text();
+      return response.status;
+    };
+    return { example, ask };
+  };
+  const [one, two, doomed, brief] = await Promise.all([
+    start(100, 600),
+    start(100, 600),
+    start(100, 600),
+    start(1, 1),
+  ]);
+  const burst = (web: typeof one) => Array.from({ length: 30 }, () => web.ask('/ann'));
+  const statuses = await Promise.all(burst(doomed));
+  await doomed.example.kill();
+  // The leader dies while requests are in progress.
+  const leader = await servers.leader();
+  const answers = [one, two, one, two].flatMap(burst);
+  await Promise.race(answers);
+  statuses.push(...(await withoutLeader(() => Promise.all(answers), leader)));
+  assert.equal(statuses.sort(), [...Array(100).fill(200), ...Array(50).fill(429)]);
+  const client = await servers.client();
+  assert.is(await client.add('requests/ann', 0), 150, 'each request was counted once');
+  assert.is(await brief.ask('/bob'), 200);
+  const signal = AbortSignal.timeout(waitMillisMax);
+  for await (const _ of client.watch({ key: 'requests/bob', only: 'delete', revision: 1, signal }))
+    break;
+  assert.is(await brief.ask('/bob'), 200, 'a new window has begun');
 });
 
 test.run();
