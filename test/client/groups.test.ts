@@ -49,12 +49,15 @@ test('the consumers of a group share the records, and each group gets all of the
   assert.equal(await state(), { name: 'a', firstOpenSeq: 61, ...idle });
 });
 
-test('fast jobs share their commands', async () => {
-  const { clock, worker, commands, state } = await queue(10_000);
-  worker(() => {});
-  await clock.pass(1000);
-  assert.is((await state())?.firstOpenSeq, 10_001);
-  assert.ok(commands() < 50, `${commands()} commands`);
+test('fast jobs share their commands, also if each command takes long', async () => {
+  for (const commandMillis of [0, 80]) {
+    const { clock, cluster, worker, commands, state } = await queue(10_000);
+    cluster.commandMillis = commandMillis;
+    worker(() => {});
+    await clock.pass(1000 + 50 * commandMillis);
+    assert.is((await state())?.firstOpenSeq, 10_001, `${commandMillis} ms`);
+    assert.ok(commands() < 50, `${commands()} commands`);
+  }
 });
 
 test('idle consumers write no command, and one record wakes one of them', async () => {

@@ -112,6 +112,8 @@ export class Consumer {
   #finished = 0;
   #finishedBefore = 0;
   #countedAt = 0;
+  /** Monotonic: when the last handler returned. */
+  #finishedAt = 0;
   /** The last command delivered a record again: get no other before a handler is free. */
   #isCareful = false;
 
@@ -207,6 +209,7 @@ export class Consumer {
     await delivery.finish(failure === null);
     this.#running.delete(delivery);
     this.#finished += 1;
+    this.#finishedAt = this.#deps.clock.monotonicMillis();
     this.#handlers.count -= 1;
     try {
       if (failure !== null) onError(failure.error, delivery);
@@ -253,8 +256,15 @@ export class Consumer {
     }
     this.#results = new Results();
     this.#isUrgent = false;
+    const { clock } = this.#deps;
+    const sentAt = clock.monotonicMillis();
     const delivered = await this.#exchange(results, limit);
     await this.#receive(delivered);
+    // Time in which all handlers wait for the cluster does not count. Otherwise a slow cluster
+    // would make fast jobs look slow, and each would need a command of its own.
+    if (this.#handlers.count === 0) {
+      this.#countedAt += clock.monotonicMillis() - Math.max(sentAt, this.#finishedAt);
+    }
     if (delivered.seqs.length < limit && delivered.deliveries === 1) this.#wait();
     this.#isSending = false;
     this.#continue();
