@@ -49,6 +49,7 @@ const loads: readonly Load[] = [
 /** What one run found. CPU times are for one job; NaN: not known. */
 interface Run {
   readonly perSecond: number;
+  readonly jobsPerEntry: number;
   readonly serverMicros: number;
   readonly workerMicros: number;
 }
@@ -72,7 +73,10 @@ export async function measureQueue(
     const jobs = Math.ceil(load.expected[workers === 1 ? 0 : 1] * length);
     const queue = { stream: `jobs${++streams}`, jobs };
     await fill(clients[0] as Client, queue);
-    return await drain(clients.slice(0, workers), queue, load, pids);
+    const found = await drain(clients.slice(0, workers), queue, load, pids);
+    const what = `${load.name}, ${workers} × ${load.concurrency} handlers`;
+    report(`${what}: all ${jobs} jobs were processed, ${Math.round(found.perSecond)}/s`);
+    return found;
   };
   const rows: QueueRow[] = [];
   for (const load of loads) {
@@ -82,7 +86,6 @@ export async function measureQueue(
     const one = await run(load, 1, seconds);
     const many = await run(load, workersMax, seconds);
     rows.push({ name, concurrency, goal, one, many });
-    report(`${name}, concurrency ${concurrency}: each job was processed`);
   }
   return rows;
 }
@@ -114,6 +117,8 @@ async function drain(
     return handler(job);
   };
   const options = { stream, concurrency, signal: stop.signal };
+  const first = clients[0] as Client;
+  const indexBefore = (await first.status()).commitIndex;
   const serversBefore = cpuSeconds(pids) ?? Number.NaN;
   const ownBefore = process.cpuUsage();
   const begunAt = performance.now();
@@ -122,12 +127,13 @@ async function drain(
   const perSecond = (jobs * 1000) / (performance.now() - begunAt);
   const { user, system } = process.cpuUsage(ownBefore);
   const serverSeconds = (cpuSeconds(pids) ?? Number.NaN) - serversBefore;
-  const [group] = await (clients[0] as Client).groups({ stream });
+  const [group] = await first.groups({ stream });
   if (left > 0 || group?.firstOpenSeq !== jobs + 1) {
     throw new Error(`${left} of ${jobs} jobs were not processed: ${JSON.stringify(group)}`);
   }
   return {
     perSecond,
+    jobsPerEntry: jobs / ((await first.status()).commitIndex - indexBefore),
     serverMicros: (serverSeconds * 1e6) / jobs,
     workerMicros: (user + system) / jobs,
   };
@@ -137,7 +143,7 @@ async function drain(
 export function queueTable(rows: readonly QueueRow[]): Promise<string> {
   const head = ['jobs', 'concurrency', '1 worker, jobs/s', `${workersMax} workers`, 'speed-up'];
   return table(
-    [...head, 'servers µs', 'workers µs', 'goal'],
+    [...head, 'jobs/entry', 'servers µs', 'workers µs', 'goal'],
     rows.map(({ name, concurrency, goal, one, many }) => {
       const speedUp = many.perSecond / one.perSecond;
       return [
@@ -145,6 +151,7 @@ export function queueTable(rows: readonly QueueRow[]): Promise<string> {
         String(concurrency),
         ...[one, many].map(({ perSecond }) => counted(Math.round(perSecond))),
         `${speedUp.toFixed(1)}×`,
+        many.jobsPerEntry.toFixed(1),
         cost(many.serverMicros),
         cost(many.workerMicros),
         goal === 'speed-up'
