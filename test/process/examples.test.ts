@@ -7,6 +7,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { transformSync } from 'esbuild';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freePort } from './free-port.js';
@@ -43,6 +44,16 @@ async function withoutLeader<T>(meanwhile: () => Promise<T>, known?: ServerProce
   return result;
 }
 
+/** Runs the first program as the page of the examples says. The others are compiled here, because
+ * tsx needs half a second for each of their many processes. */
+function nodeArguments(file: string): readonly string[] {
+  const path = `docs/examples/${file}`;
+  if (file.endsWith('.mjs')) return [path];
+  if (file === 'job-queue.ts') return ['--import', 'tsx', path];
+  const { code } = transformSync(readFileSync(path, 'utf8'), { loader: 'ts' });
+  return ['--input-type=module', '--eval', code, path];
+}
+
 /** An example at work, and what it prints. */
 class Example {
   readonly process: ChildProcess;
@@ -52,8 +63,7 @@ class Example {
 
   constructor(file: string, ...words: readonly string[]) {
     const targets = servers.all.map(({ address }) => address).join(',');
-    const loader = file.endsWith('.ts') ? ['--import', 'tsx'] : [];
-    this.process = spawn(process.execPath, [...loader, `docs/examples/${file}`, ...words], {
+    this.process = spawn(process.execPath, [...nodeArguments(file), ...words], {
       env: { ...process.env, QUORATE_TARGETS: targets },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
@@ -123,7 +133,7 @@ test('the programs in TypeScript have at most 25 lines', () => {
   }
 });
 
-test('job queue: each job has one result, although a producer, a worker and a leader die', async () => {
+test('job queue: each job has one result, although producer, worker and leader die', async () => {
   const client = await servers.client();
   const names = Array.from({ length: 120 }, (_, i) => `job${i + 1}`);
   const producer = new Example('job-queue.ts', ...names);
