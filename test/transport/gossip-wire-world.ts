@@ -60,7 +60,7 @@ export async function guestOf(victim: Server): Promise<Guest> {
   await victim.owner.until(() => victim.owner.reported.includes(`up ${self}`), 'the guest');
   const alive = setInterval(() => {
     if (control.status === 'open') control.send(frame(frameKind.alive, bytes('')));
-  }, 200);
+  }, 200).unref();
   const topic = await topicHeard;
   return {
     node,

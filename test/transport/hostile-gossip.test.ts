@@ -10,12 +10,27 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { framedRpc, gossipProtocol, guestOf, withLength } from './gossip-wire-world.js';
 import { besiege, closeOfStream, intruder, type Server } from './hostile-world.js';
-import { bytes, within } from './transport-world.js';
+import { bytes, realClock, within } from './transport-world.js';
 
 const test = suite('unknown peers on the broadcast');
 
 /** What a publication begins with; the sieve takes any eight bytes. */
 const nonce = new Uint8Array(8);
+
+/** Limit of each wait. Only a failure reaches it, also on a busy machine. */
+const waitMillis = 20_000;
+
+/**
+ * The servers' clock stands still after this much of a flood, until the flood ends. So a slow
+ * machine gets the time to send it all, and the victim's allowance does not grow meanwhile.
+ */
+const floodMillis = 1000;
+let clockStopsAt = Number.POSITIVE_INFINITY;
+const clock = { ...realClock, monotonicMillis: () => Math.min(performance.now(), clockStopsAt) };
+
+/** No handshake is given up here: that would end streams which the test expects others to end. */
+const siege = (body: (victim: Server, honest: Server) => Promise<void>): (() => Promise<void>) =>
+  besiege(body, { handshakeMillisMax: 3 * waitMillis }, clock);
 
 const published = (topic: string, text: string): Uint8Array =>
   framedRpc({ messages: [{ topic, data: Buffer.concat([nonce, bytes(text)]) }] });
@@ -31,17 +46,22 @@ function pour(stream: Stream, chunk: Uint8Array): boolean {
   }
 }
 
-/** The longest time for which `body` kept this process from its timers, milliseconds. */
+/** The CPU time of this process, milliseconds. Other work on the machine does not add to it. */
+function cpuMillis(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
+/** The most CPU time for which `body` kept this process from its timers, milliseconds. */
 async function longestStall(body: () => Promise<void>): Promise<number> {
   let longest = 0;
-  let last = performance.now();
+  let last = cpuMillis();
   const beat = setInterval(() => {
-    const now = performance.now();
+    const now = cpuMillis();
     longest = Math.max(longest, now - last);
     last = now;
   }, 5);
-  await body();
-  clearInterval(beat);
+  await body().finally(() => clearInterval(beat));
   return longest;
 }
 
@@ -50,7 +70,7 @@ async function honestHears(victim: Server, honest: Server): Promise<void> {
   const word = `still here ${honest.owner.updates.length}`;
   const speaking = setInterval(() => victim.transport.publish(bytes(word)), 50);
   try {
-    await honest.owner.until(() => honest.owner.updates.includes(word), 'the victim', 3000);
+    await honest.owner.until(() => honest.owner.updates.includes(word), 'the victim', waitMillis);
   } finally {
     clearInterval(speaking);
   }
@@ -58,11 +78,11 @@ async function honestHears(victim: Server, honest: Server): Promise<void> {
 
 test(
   'without a handshake the broadcast is refused',
-  besiege(async (victim) => {
+  siege(async (victim) => {
     const { node, connection } = await intruder(victim);
     const stream = await connection.newStream(gossipProtocol);
     if (stream.status === 'open') stream.send(published('quorate', 'x'));
-    await within(closeOfStream(stream), 'the end of the stream', 3000);
+    await within(closeOfStream(stream), 'the end of the stream', waitMillis);
     await node.stop();
     assert.equal(victim.owner.updates, []);
   }),
@@ -70,11 +90,12 @@ test(
 
 test(
   'a guest is heard: the way there is open, so what follows tests something',
-  besiege(async (victim) => {
+  siege(async (victim) => {
     const guest = await guestOf(victim);
     const stream = await guest.open();
     stream.send(published(guest.topic, 'good day'));
-    await victim.owner.until(() => victim.owner.updates.includes('good day'), 'the guest');
+    const isHeard = (): boolean => victim.owner.updates.includes('good day');
+    await victim.owner.until(isHeard, 'the guest', waitMillis);
     await guest.leave();
   }),
 );
@@ -87,11 +108,11 @@ const faults: [string, () => Uint8Array][] = [
 for (const [what, payload] of faults) {
   test(
     `${what} ends the stream`,
-    besiege(async (victim) => {
+    siege(async (victim) => {
       const guest = await guestOf(victim);
       const stream = await guest.open();
       stream.send(payload());
-      await within(closeOfStream(stream), 'the end of the stream', 3000);
+      await within(closeOfStream(stream), 'the end of the stream', waitMillis);
       assert.is(guest.connection.status, 'open');
       await guest.leave();
     }),
@@ -100,7 +121,7 @@ for (const [what, payload] of faults) {
 
 test(
   'garbage, other topics and odd messages are skipped, and the next good one is heard',
-  besiege(async (victim) => {
+  siege(async (victim) => {
     const guest = await guestOf(victim);
     const stream = await guest.open();
     const rng = new Rng(5);
@@ -120,7 +141,7 @@ test(
       framedRpc({ messages: [{ topic: guest.topic, data: noise(40), signature: from }] }),
     );
     stream.send(published(guest.topic, 'the good one'));
-    await victim.owner.until(() => victim.owner.updates.length > 0, 'the good one');
+    await victim.owner.until(() => victim.owner.updates.length > 0, 'the good one', waitMillis);
     assert.equal(victim.owner.updates, ['the good one']);
     await guest.leave();
   }),
@@ -132,8 +153,7 @@ interface Flood {
   readonly atOnce: number;
   /** The least that must have been sent for the test to mean anything. */
   readonly sentMin: number;
-  /** The most that may be heard, bytes: a burst, and the rate for six seconds; less than sentMin.
-   *  */
+  /** The most that may be heard, bytes: a burst, and the rate for two seconds. */
   readonly heardMax: number;
   /** The victim has to cut the stream, not only to drop messages. */
   readonly isCut: boolean;
@@ -145,7 +165,7 @@ const floods: readonly Flood[] = [
     what: 'small messages, all different',
     atOnce: 512,
     sentMin: 3000,
-    heardMax: 100 * (1000 + 6 * 200),
+    heardMax: 100 * (1000 + 2 * 200),
     isCut: false,
     make: (topic, i) => published(topic, String(i).padEnd(100)),
   },
@@ -153,7 +173,7 @@ const floods: readonly Flood[] = [
     what: 'the largest messages',
     atOnce: 32,
     sentMin: 300,
-    heardMax: 1024 * 1024 + 6 * 256 * 1024,
+    heardMax: 1024 * 1024 + 2 * 256 * 1024,
     isCut: false,
     make: (topic, i) => published(topic, String(i).padEnd(32 * 1024)),
   },
@@ -178,16 +198,17 @@ const floods: readonly Flood[] = [
 for (const { what, atOnce, sentMin, heardMax, isCut, make } of floods) {
   test(
     `a flood of ${what} is bounded, and the others hear each other`,
-    besiege(async (victim, honest) => {
+    siege(async (victim, honest) => {
       victim.owner.countsOnly = true;
       const guest = await guestOf(victim);
       const before = process.memoryUsage();
       let sent = 0;
       let streams = 1;
       const stall = await longestStall(async () => {
-        const until = performance.now() + 2000;
         let stream = await guest.open();
-        while (performance.now() < until) {
+        clockStopsAt = performance.now() + floodMillis;
+        const isEnough = (): boolean => sent >= sentMin && (streams > 1 || !isCut);
+        while (performance.now() < clockStopsAt + (isEnough() ? 0 : 3 * waitMillis)) {
           const parts = Array.from({ length: atOnce }, (_, i) => make(guest.topic, sent + i));
           if (pour(stream, Buffer.concat(parts))) sent += atOnce;
           else if (stream.status !== 'open') {
@@ -201,6 +222,7 @@ for (const { what, atOnce, sentMin, heardMax, isCut, make } of floods) {
       const after = process.memoryUsage();
       const grown = after.heapUsed + after.external - before.heapUsed - before.external;
       const heard = victim.owner.receivedBytes;
+      clockStopsAt = Number.POSITIVE_INFINITY;
       assert.ok(sent >= sentMin, `${sent} sent`);
       assert.ok(streams > 1 || !isCut, 'he was not cut off');
       assert.ok(heard <= heardMax, `${heard} bytes were heard`);

@@ -28,6 +28,9 @@ const uncaught: unknown[] = [];
 process.on('uncaughtException', (error) => uncaught.push(error));
 process.on('unhandledRejection', (error) => uncaught.push(error));
 
+/** The intruders of a siege. One that outlived a failed test would keep the process alive. */
+const intruders: Libp2p[] = [];
+
 export const handshakeMillisMax = 600;
 
 export interface Server {
@@ -39,13 +42,14 @@ export interface Server {
 export async function startServer(
   name: string,
   options: Partial<TransportOptions> = {},
+  clock = realClock,
 ): Promise<Server> {
   const log = new CollectedLog();
   const privateKey = await generatePeerKey();
   const common = { privateKey, host: '127.0.0.1', port: 0, mdns: false, clusterName: 'test' };
   const transport = createTransport(
     { ...common, handshakeMillisMax, ...options },
-    { clock: realClock, log, seed: 1 },
+    { clock, log, seed: 1 },
   );
   const owner = new Owner(name);
   await transport.start(owner);
@@ -56,11 +60,12 @@ export async function startServer(
 export function besiege(
   body: (victim: Server, honest: Server) => Promise<void>,
   options: Partial<TransportOptions> = {},
+  clock = realClock,
 ): () => Promise<void> {
   return async () => {
     uncaught.length = 0;
-    const victim = await startServer('victim', options);
-    const honest = await startServer('honest', options);
+    const victim = await startServer('victim', options, clock);
+    const honest = await startServer('honest', options, clock);
     honest.transport.keep(victim.transport.self, victim.transport.addresses());
     await victim.owner.until(() => victim.transport.isLinked(honest.transport.self), 'the link');
     await honest.owner.until(() => honest.transport.isLinked(victim.transport.self), 'the link');
@@ -74,7 +79,8 @@ export function besiege(
       assert.is(victim.owner.reported.filter((line) => line.startsWith('up')).length, 1);
       assert.equal(uncaught, []);
     } finally {
-      await within(Promise.all([victim.transport.stop(), honest.transport.stop()]), 'stop');
+      const all = [victim.transport, honest.transport, ...intruders.splice(0)];
+      await within(Promise.all(all.map((one) => one.stop())), 'stop');
     }
   };
 }
@@ -105,6 +111,7 @@ export async function intruder(
     streamMuxers: [yamux()],
     connectionMonitor: { enabled: false },
   });
+  intruders.push(node);
   for (const channel of ['control', 'consensus', 'forward']) {
     await node.handle(`/quorate/${channel}/1`, () => undefined);
   }
