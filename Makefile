@@ -18,10 +18,10 @@ LEADER :=
 PORT ?= 5555
 SERVER_ID ?= server1
 DATA ?= data/$(SERVER_ID)
-# Options of cluster (servers), test (part of a path, or a layer) and test, check (files at once).
+# Options of cluster (servers), test (part of a path) and test, sim, mutants (processes at once).
 N ?= 3
 ONLY ?=
-JOBS ?= 2
+JOBS ?=
 
 comma := ,
 # $(call quote,TEXT): TEXT as one word of the shell.
@@ -77,8 +77,8 @@ exit $$code
 endef
 
 .NOTPARALLEL:
-.PHONY: help install install-dev build check check-types check-pure check-lint check-layers \
-  check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
+.PHONY: help install install-dev build check check-code check-types check-pure check-lint \
+  check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
   bench-deps etcd-deps clean lab lab-deps deb executable check-kubernetes
 
@@ -111,7 +111,9 @@ install-dev: ## Install the dependencies, those for development among them
 build: ## Compile src to dist, if anything changed
 	$(call prepare,dist/.built)
 
-check: check-types check-pure check-lint check-layers check-dead check-docs test ## Check all, change nothing
+check: check-code test ## Check all, change nothing
+
+check-code: check-types check-pure check-lint check-layers check-dead check-docs
 
 check-package: build ## Install the package on other versions of Node, and the last commit from git
 	@for version in 20.17 22 24; do \
@@ -122,9 +124,10 @@ check-package: build ## Install the package on other versions of Node, and the l
 	(cd "$$folder" && npm install "git+file://$(CURDIR)" && node_modules/.bin/quorate --version); \
 	code=$$?; rm -rf "$$folder"; exit $$code
 
-soak: ## Run the long suites as a whole, for hours: worlds, mutants, Node versions, …
-	@$(MAKE) sim COUNT=5000 JOBS=$(JOBS)
-	@$(MAKE) mutants JOBS=$(JOBS)
+soak: ## Run the long suites as a whole, for hours: tests, lab, worlds, mutants, Node versions, …
+	@SOAK=1 $(MAKE) test
+	@$(MAKE) sim COUNT=5000
+	@$(MAKE) mutants
 	@COUNT=100000 $(NODE_TS) test/etcd/reference.test.ts
 	@$(MAKE) check-package
 	@$(MAKE) compose-test
@@ -163,8 +166,8 @@ docs: install-dev ## Make the reference of the library from its comments: refere
 fix: install-dev ## Format and mend what the linter can mend: the one target that rewrites files
 	@$(BIN)/biome check --write
 
-test: build ## Run the tests; ONLY=raft or ONLY=raft/quorum runs some of them; COVERAGE=1
-	@$(NODE_TS) test/run.ts --jobs $(JOBS) $(if $(COVERAGE),--coverage) $(call quote_each,$(ONLY))
+test: build ## Run the tests; ONLY=raft or ONLY=raft/quorum runs some; SOAK=1 COVERAGE=1
+	@$(NODE_TS) test/run.ts $(call flag,--jobs,$(JOBS)) $(if $(COVERAGE),--coverage) $(call quote_each,$(ONLY))
 
 lab: build ## Machines as namespaces, faults between real servers; SCENARIO=storm SECONDS=600
 	@exec $(NODE_TS) test/lab/run.ts $(call flag,--scenario,$(SCENARIO)) \
@@ -183,15 +186,15 @@ lab-deps: ## Install what the lab needs beside Node, where apt-get has it: iprou
 	else echo "the lab needs$$lacking: install $(lab_packages), or what has them" >&2; fi
 
 sim: install-dev ## Run false worlds; SEED COUNT SERVERS SECONDS WITHOUT choose, e.g. COUNT=2000
-	@exec $(NODE_TS) test/sim/run.ts --jobs $(JOBS) $(call flag,--seed,$(SEED)) \
+	@exec $(NODE_TS) test/sim/run.ts $(call flag,--jobs,$(JOBS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--count,$(COUNT)) $(call flag,--servers,$(SERVERS)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--without,$(WITHOUT))
 
 mutants: install-dev ## Break each rule on purpose; every mutant must be killed by its test
-	@exec $(NODE_TS) test/mutants/run.ts --jobs $(JOBS)
+	@exec $(NODE_TS) test/mutants/run.ts $(call flag,--jobs,$(JOBS))
 
 sim-mutants: install-dev ## Which mutants the simulator alone finds; ONLY=half,joint COUNT=300
-	@exec $(NODE_TS) test/mutants/run.ts --jobs $(JOBS) --sim $(or $(COUNT),100) $(call quote_each,$(subst $(comma), ,$(ONLY)))
+	@exec $(NODE_TS) test/mutants/run.ts $(call flag,--jobs,$(JOBS)) --sim $(or $(COUNT),100) $(call quote_each,$(subst $(comma), ,$(ONLY)))
 
 model: install-dev ## Explore all small worlds of the core; STATES=n SECONDS=n bound each
 	@STATES=$(STATES) SECONDS=$(SECONDS) exec $(NODE_TS) --import ./test/model/register.ts test/model/run.ts

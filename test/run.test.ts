@@ -144,14 +144,22 @@ test('a file that leaves a process running fails, and the process is ended', asy
   assert.not(isAlive(Number(readFileSync(join(folder, 'left.pid'), 'utf8'))));
 });
 
-test('layers run from base to server, and real processes at the end', async () => {
-  const files = ['process/p', 'server/s', 'base/b', 'other/o', 'raft/r', 'top'].map(
-    (name) => [`${name}.test.ts`, good] as const,
-  );
-  const { output, lastLine } = await run(Object.fromEntries(files), '--jobs', '1');
-  assert.is(lastLine, '6 passed, 0 failed');
-  const order = [...output.matchAll(/^ok {3}(\S+)\.test\.ts/gm)].map((match) => match[1]);
-  assert.equal(order, ['top', 'base/b', 'raft/r', 'other/o', 'server/s', 'process/p']);
+test('files with long limits run first', async () => {
+  const files = { 'a.test.ts': good, 'b.test.ts': `// time limit: 300 s\n${good}` };
+  const { output } = await run(files, '--jobs', '1');
+  assert.match(output, /^ok {3}b\.test\.ts.*\nok {3}a\.test\.ts/);
+});
+
+test('a file for the soak runs in a soak, or when it is named', async () => {
+  const files = { 'lab/a.test.ts': good, 'lab/long.test.ts': `// soak only\n${good}` };
+  const before = process.env['SOAK'] ?? '';
+  process.env['SOAK'] = '';
+  const runs = [run(files), run(files, 'lab'), run(files, 'lab/long')];
+  process.env['SOAK'] = '1';
+  runs.push(run(files));
+  process.env['SOAK'] = before;
+  const passed = (await Promise.all(runs)).map(({ lastLine }) => lastLine.split(',')[0]);
+  assert.equal(passed, ['1 passed', '1 passed', '1 passed', '2 passed']);
 });
 
 test('a file that reports it runs alone', async () => {

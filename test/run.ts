@@ -5,25 +5,22 @@
  * always `N passed, N failed`: the CI reads it.
  *
  * Usage: node --import tsx test/run.ts [OPTION …] [FILTER …]
- *   --jobs N         files at once (2)
+ *   --jobs N         files at once (3: on two cores, one file computes while another waits)
  *   --limit SECONDS  for each file that states none by a line `// time limit: 300 s` (120)
  *   --root FOLDER    where the files are (test)
  *   --coverage       prints what the tests reached (c8, by .c8rc.json) before the last line
  * A FILTER is the name of a layer (`raft`) or a part of a path (`raft/quorum`).
+ * A file with a line `// soak only` runs with SOAK=1, or if a FILTER is a part of its name.
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
-import { relative, resolve, sep } from 'node:path';
+import { dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
+import { compile } from './compile.js';
 
-/** Layers in the order they run: what others stand on first. Other folders come between. */
-const layersFirst = ['', 'base', 'raft', 'machine', 'membership', 'wire', 'storage', 'transport'];
-const layersNext = ['replica', 'client', 'front', 'cli', 'server'];
-/** Real servers need their time: they run after all others. */
-const layersLast = ['process'];
-/** Run only when they are asked for: `make lab` does. */
-const layersAsked = ['lab'];
+/** Layers that run the program as users have it. Counting for the coverage would slow it down. */
+const layersUncounted = ['process', 'lab'];
 
 /** Output kept of one file, characters; beyond it the middle is cut out. */
 const outputCharsMax = 400_000;
@@ -36,10 +33,13 @@ const coverageFolder = resolve('coverage/tmp');
 
 interface TestFile {
   readonly path: string;
+  /** The path below the root, with slashes. */
+  readonly name: string;
   readonly layer: string;
   readonly limitSeconds: number;
   /** It measures how fast servers are, or fills the machine: at the end, one file at a time. */
   readonly isAlone: boolean;
+  readonly isSoakOnly: boolean;
   /** Why the file fails without being run, or null. */
   readonly fault: string | null;
 }
@@ -69,7 +69,7 @@ function readOptions(args: readonly string[]): RunOptions {
     args: [...args],
     allowPositionals: true,
     options: {
-      jobs: { type: 'string', default: '2' },
+      jobs: { type: 'string', default: '3' },
       limit: { type: 'string', default: '120' },
       root: { type: 'string', default: 'test' },
       coverage: { type: 'boolean', default: false },
@@ -82,39 +82,36 @@ function readOptions(args: readonly string[]): RunOptions {
   return { root: resolve(values.root), jobs, limitSeconds, coverage, filters: positionals };
 }
 
-function layerRank(layer: string): number {
-  const first = layersFirst.indexOf(layer);
-  if (first >= 0) return first;
-  const next = layersNext.indexOf(layer);
-  return next >= 0 ? 200 + next : 100;
-}
-
 function describe(path: string, options: RunOptions): TestFile {
   const name = relative(options.root, path).split(sep).join('/');
   const text = readFileSync(path, 'utf8');
   const stated = /^\s*(?:\/\/|\*)\s*time limit: (\d+) s\s*$/m.exec(text);
   return {
     path,
+    name,
     layer: name.includes('/') ? (name.split('/')[0] ?? '') : '',
     limitSeconds: stated === null ? options.limitSeconds : Number(stated[1]),
     isAlone: /^\s*(?:\/\/|\*)\s*runs alone\b/m.test(text),
+    isSoakOnly: /^\/\/ soak only\b/m.test(text),
     fault: /^\s*[\w.]+\.run\(\);?\s*$/m.test(text) ? null : 'has no `.run()`: uvu runs none of it',
   };
 }
 
+/** The files to run. Those with long limits come first, so that none of them runs last, alone. */
 function findFiles(options: RunOptions): readonly TestFile[] {
   const names = readdirSync(options.root, { recursive: true, encoding: 'utf8' });
-  const files = names
+  const { filters } = options;
+  const isSoak = process.env['SOAK'] === '1';
+  const isWanted = ({ name, layer, isSoakOnly }: TestFile): boolean => {
+    const found = filters.filter((filter) => name.includes(filter));
+    if (isSoakOnly && !isSoak) return found.some((filter) => !`${layer}/`.includes(filter));
+    return filters.length === 0 || found.length > 0;
+  };
+  return names
     .filter((name) => name.endsWith('.test.ts') && !name.split(sep).includes('node_modules'))
     .map((name) => describe(resolve(options.root, name), options))
-    .sort((a, b) => layerRank(a.layer) - layerRank(b.layer) || (a.path < b.path ? -1 : 1));
-  if (options.filters.length === 0) {
-    return files.filter(({ layer }) => !layersAsked.includes(layer));
-  }
-  return files.filter((file) => {
-    const name = relative(options.root, file.path).split(sep).join('/');
-    return options.filters.some((filter) => file.layer === filter || name.includes(filter));
-  });
+    .filter(isWanted)
+    .sort((a, b) => b.limitSeconds - a.limitSeconds || (a.name < b.name ? -1 : 1));
 }
 
 /** Sends a signal to all that is left of a child's process group; false when nothing is. */
@@ -231,19 +228,22 @@ function waitForExit(
   });
 }
 
-/** The environment of the files: no colours, and where V8 leaves its counts if they are wanted. Not
- * of layers that run alone: those have the program as users have it, and counting slows it. */
+/** The environment of the files: no colours, and where V8 leaves its counts, if wanted. */
 function childEnvironment(isCounted: boolean): NodeJS.ProcessEnv {
   const { FORCE_COLOR: _, ...env } = process.env;
   return { ...env, NO_COLOR: '1', ...(isCounted && { NODE_V8_COVERAGE: coverageFolder }) };
 }
 
-async function runFile(file: TestFile, env: NodeJS.ProcessEnv): Promise<FileResult> {
+async function runFile(
+  file: TestFile,
+  words: string[],
+  env: NodeJS.ProcessEnv,
+): Promise<FileResult> {
   const none = { passed: 0, failed: 1, skipped: 0, seconds: 0, output: '' };
   if (file.fault !== null) return { ...none, fault: file.fault };
   const begin = performance.now();
   // A group of its own, so that whatever the file starts can be found and ended with it.
-  const child = spawn(process.execPath, ['--import', 'tsx', file.path], {
+  const child = spawn(process.execPath, words, {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
     env,
@@ -281,31 +281,25 @@ async function runAll(options: RunOptions): Promise<number> {
   const files = findFiles(options);
   const results = new Map<string, FileResult>();
   if (options.coverage) rmSync(coverageFolder, { recursive: true, force: true });
-  const isLast = ({ layer }: TestFile): boolean => layersLast.includes(layer);
-  const work = async (pending: TestFile[], isCounted: boolean): Promise<void> => {
-    const env = childEnvironment(isCounted);
+  // c8 reads its source maps from what tsx compiled.
+  const compiled = options.coverage ? null : await compile(options.root);
+  if (compiled !== null) process.once('exit', () => rmSync(compiled, { recursive: true }));
+  const wordsFor = ({ path }: TestFile): string[] => {
+    if (compiled === null) return ['--import', 'tsx', path];
+    const script = join(compiled, relative(dirname(options.root), path)).replace(/ts$/, 'js');
+    return ['--enable-source-maps', script];
+  };
+  const work = async (pending: TestFile[]): Promise<void> => {
     for (let file = pending.shift(); file !== undefined; file = pending.shift()) {
-      const name = relative(options.root, file.path);
-      const result = await runFile(file, env);
-      results.set(name, result);
-      reportFile(name, result);
+      const isCounted = options.coverage && !file.isAlone && !layersUncounted.includes(file.layer);
+      const result = await runFile(file, wordsFor(file), childEnvironment(isCounted));
+      results.set(file.name, result);
+      reportFile(file.name, result);
     }
   };
-  const workTogether = async (pending: TestFile[], isCounted: boolean): Promise<void> => {
-    await Promise.all(Array.from({ length: options.jobs }, () => work(pending, isCounted)));
-  };
-  await workTogether(
-    files.filter((file) => !file.isAlone && !isLast(file)),
-    options.coverage,
-  );
-  await workTogether(
-    files.filter((file) => !file.isAlone && isLast(file)),
-    false,
-  );
-  await work(
-    files.filter((file) => file.isAlone),
-    false,
-  );
+  const together = files.filter((file) => !file.isAlone);
+  await Promise.all(Array.from({ length: options.jobs }, () => work(together)));
+  await work(files.filter((file) => file.isAlone));
   return summarise(results, options);
 }
 

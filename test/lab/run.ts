@@ -49,11 +49,11 @@ function sizesOf(text: string): readonly number[] {
   return sizes;
 }
 
-/** Runs the tests of the lab with the runner of all tests. */
+/** Runs the tests of the lab, also those that `make test` leaves to the soak. */
 function runTests(filter: string): number {
-  // Two at a time, because each one mostly waits.
-  const words = ['--import', 'tsx', runner, '--jobs', '2', filter];
-  const { status } = spawnSync(process.execPath, words, { stdio: 'inherit' });
+  const words = ['--import', 'tsx', runner, filter];
+  const env = { ...process.env, SOAK: '1' };
+  const { status } = spawnSync(process.execPath, words, { stdio: 'inherit', env });
   return status ?? 1;
 }
 

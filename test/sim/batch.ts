@@ -108,7 +108,7 @@ export function runBatch(
     (share) =>
       new Promise<void>((resolve, reject) => {
         const worker = fork(fileURLToPath(new URL('./run.ts', import.meta.url)), [workerWord], {
-          execArgv: [...process.execArgv, ...workerFlags],
+          execArgv: ['--import', 'tsx', ...process.execArgv, ...workerFlags],
           // V8's coverage would count every step of every world. The tests have their own coverage.
           env: { ...process.env, NODE_V8_COVERAGE: '' },
         });

@@ -1,0 +1,18 @@
+/**
+ * The switch between the sample that the CI runs and the whole of a long suite. `make soak` sets
+ * `SOAK=1`.
+ */
+
+import { type Callback, test } from 'uvu';
+
+const isSoak = process.env['SOAK'] === '1';
+
+/** The size of a suite: `few` in the CI, `all` in a soak. */
+export function sample<T>(few: T, all: T): T {
+  return isSoak ? all : few;
+}
+
+/** Like uvu's `test`, for a costly test whose subject a cheaper one covers: only a soak runs it. */
+export function soak(name: string, body: Callback): void {
+  if (isSoak) test(name, body);
+}
