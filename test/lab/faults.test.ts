@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { inLab } from './lab.js';
 import { assertRecords } from './lab-records.js';
 
@@ -52,7 +53,7 @@ test(
     const pausedAt = performance.now();
     await lab.append('the leader was paused', { to: lab.without(paused) });
     // Long enough for every server to declare it dead.
-    const rest = 20_000 - (performance.now() - pausedAt);
+    const rest = sample(6000, 20_000) - (performance.now() - pausedAt);
     await new Promise((over) => setTimeout(over, rest));
     await paused.resume();
     await lab.untilVoters(3);

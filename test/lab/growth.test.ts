@@ -2,6 +2,8 @@
  * A cluster grows across hosts, with the command that users enter, and keeps its records.
  */
 
+// soak only: process/cluster grows a cluster too
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLab } from './lab.js';

@@ -2,6 +2,8 @@
  * A short version of `make lab SCENARIO=kills SECONDS=600`.
  */
 
+// soak only: lab/faults and process/cluster kill servers too
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runKills } from './kills.js';

@@ -2,6 +2,8 @@
  * Bad networks in which a majority can still communicate: five servers continue.
  */
 
+// soak only: the simulator has such networks too
+
 import { test } from 'uvu';
 import { inLab } from './lab.js';
 import { assertRecords } from './lab-records.js';

@@ -6,6 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { soak } from '../soak.js';
 import { inLab } from './lab.js';
 import { runPowerCuts } from './powercuts.js';
 import { steadyLoad } from './trial.js';
@@ -23,7 +24,7 @@ test(
   }),
 );
 
-test(
+soak(
   'the check sees what servers lose that do not sync',
   inLab(5, async (lab) => {
     // After the first cut the servers never sync, so the second one must lose records.

@@ -2,6 +2,8 @@
  * A short version of `make lab SCENARIO=rot SECONDS=600`.
  */
 
+// soak only: process/repair damages a log too
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLab } from './lab.js';

@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
+import { soak } from '../soak.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from './servers.js';
 
 const badDisk = fileURLToPath(new URL('./bad-disk.mjs', import.meta.url));
@@ -88,7 +89,7 @@ test('a write that fails once ends that server at once, and nothing is lost', as
   }
 });
 
-test('slow disks cost time and no leader', async () => {
+soak('slow disks cost time and no leader', async () => {
   const disks = await BadDisks.start();
   const { servers } = disks;
   try {

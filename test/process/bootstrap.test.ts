@@ -9,6 +9,7 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { soak } from '../soak.js';
 import { type ServerProcess, Servers, statusAt } from './servers.js';
 
 const flags = ['--expect', '3', '--stabilisation', '300'];
@@ -94,7 +95,7 @@ test('who has signed goes on with that, with no flag at all', async () => {
   }
 });
 
-test('kills at any moment of the bootstrap leave one cluster in the end', async () => {
+soak('kills at any moment of the bootstrap leave one cluster in the end', async () => {
   for (let round = 0; round < 4; round++) {
     const servers = await placed(3);
     try {

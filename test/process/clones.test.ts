@@ -11,6 +11,7 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
+import { soak } from '../soak.js';
 import { assertLines } from './commands.js';
 import { freePort } from './free-port.js';
 import { recordsAt, ServerProcess, Servers, within } from './servers.js';
@@ -154,7 +155,7 @@ test('a copy is turned away and ends; who was there and the cluster go on', asyn
   }
 });
 
-test('when both were listened to both end; started again, one of them is a member', async () => {
+soak('when both were listened to both end; started again, one of them is a member', async () => {
   const { servers, original, copy } = await withCopy();
   try {
     const writer = new Writer(await servers.client());
@@ -182,7 +183,7 @@ test('when both were listened to both end; started again, one of them is a membe
   }
 });
 
-test('a server that was killed and started again is no copy, and waits for nobody', async () => {
+soak('a server that was killed and started again is no copy, and waits for nobody', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);

@@ -7,11 +7,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample, soak } from '../soak.js';
 import { recordsAt, Servers } from './servers.js';
 
 const quick = ['--stabilisation', '300'];
 
-test('five servers lose two, the leader among them, and keep 2,000 records in order', async () => {
+soak('five servers lose two, the leader among them, and keep 2,000 records in order', async () => {
   const servers = await Servers.cluster(5, quick);
   try {
     await servers.untilVoters(5);
@@ -72,6 +73,8 @@ test('a cluster grows from one voter to five under appends, and none fails', asy
   }
 });
 
+const kills = sample(2, 6);
+
 test('kill -9 of any server at any moment loses nothing that was acknowledged', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
@@ -90,7 +93,7 @@ test('kill -9 of any server at any moment loses nothing that was acknowledged', 
         }
       }),
     );
-    for (let round = 0; round < 6; round++) {
+    for (let round = 0; round < kills; round++) {
       // The leader every other time, so that both fail-over and a lost follower happen.
       const victim = round % 2 === 0 ? await servers.leader() : servers.all[round % 3];
       assert.ok(victim !== undefined);
@@ -106,9 +109,9 @@ test('kill -9 of any server at any moment loses nothing that was acknowledged', 
     const rounds: string[] = [];
     for await (const { events } of watch) {
       for (const { value } of events) rounds.push(Buffer.from(value).toString());
-      if (rounds.length >= 6) break;
+      if (rounds.length >= kills) break;
     }
-    assert.equal(rounds, range(0, 6).map(String), 'a watch has each change once');
+    assert.equal(rounds, range(0, kills).map(String), 'a watch has each change once');
     for (const server of servers.all) {
       const found = await recordsAt(server.address);
       assert.is(found.length, acknowledged.length, `${server.name}: each record once`);
@@ -132,7 +135,8 @@ test('all servers killed at once come back with everything acknowledged', async 
     await servers.untilVoters(3);
     const client = await servers.client();
     await Promise.all(range(0, 300).map((n) => client.append(`record ${n}`)));
-    for (let round = 0; round < 3; round++) {
+    const rounds = sample(1, 3);
+    for (let round = 0; round < rounds; round++) {
       await Promise.all(servers.all.map((server) => server.kill()));
       await Promise.all(servers.all.map((server) => servers.start(server)));
       await servers.leader();
@@ -141,7 +145,7 @@ test('all servers killed at once come back with everything acknowledged', async 
     for (const server of servers.all) {
       assert.equal(
         await recordsAt(server.address),
-        range(0, 303).map((n) => `record ${n}`),
+        range(0, 300 + rounds).map((n) => `record ${n}`),
       );
     }
   } finally {

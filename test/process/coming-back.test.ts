@@ -9,6 +9,7 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { soak } from '../soak.js';
 import { recordsAt, type ServerProcess, Servers } from './servers.js';
 
 const quick = ['--stabilisation', '300'];
@@ -59,7 +60,7 @@ test('a founder that was evicted joins again without PEERS, and creates nothing'
   }
 });
 
-test('killed before it is in again, it still creates none and joins no other', async () => {
+soak('killed before it is in again, it still creates none and joins no other', async () => {
   const servers = await Servers.cluster(4, quick);
   const unknownPeers = await Servers.cluster(1, quick);
   try {
@@ -86,7 +87,7 @@ test('killed before it is in again, it still creates none and joins no other', a
   }
 });
 
-test('whom an operator removed while it was down ends when it comes back', async () => {
+soak('whom an operator removed while it was down ends when it comes back', async () => {
   const servers = await Servers.cluster(4, quick);
   try {
     const victim = servers.byName('server4');

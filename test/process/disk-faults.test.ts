@@ -16,6 +16,7 @@ import { recordBytesMaxDefault } from '../../src/base/limits.js';
 import type { Client } from '../../src/client/client.js';
 import { sectorBytes } from '../../src/storage/segments/segment-header.js';
 import { endOfNonZero } from '../../src/storage/segments/segment-scan.js';
+import { sample } from '../soak.js';
 import { assertLines, quorate } from './commands.js';
 import { recordsAt, type ServerProcess, Servers } from './servers.js';
 
@@ -37,7 +38,7 @@ test('a torn tail after kill -9 is cut, kept aside, and filled again from the ot
       ['the last sector all zeros', (file, _, end) => write(file, sectorOf(end - 1), zeros())],
       ['a batch that was begun', (file, _, end) => write(file, sectorOf(end - 1) + 512, rot())],
     ];
-    for (const [what, tear] of tears) {
+    for (const [what, tear] of sample(tears.slice(0, 1), tears)) {
       await append(client, expected, 20);
       // Its own batch on every disk, and larger than a sector: there is something to tear.
       expected.push(`${what} ${'x'.repeat(3000)}`);
@@ -84,7 +85,7 @@ test('damage in the middle stops that server, says where, and changes nothing', 
       ['a sector of zeros', () => write(file, middle, zeros())],
       ['a header that rotted', () => write(file, 12, flipped(sound, 12))],
     ];
-    for (const [what, damage] of damages) {
+    for (const [what, damage] of sample(damages.slice(0, 1), damages)) {
       damage();
       const before = fingerprint(victim);
       victim.plain.length = 0;
@@ -170,7 +171,7 @@ test('records at the limit pass, one byte more is refused; a restart has them al
     [2 * mebibyte, ['--record-bytes-max', String(2 * mebibyte)]],
     [1, ['--record-bytes-max', '1']],
   ];
-  for (const [limit, flags] of limits) {
+  for (const [limit, flags] of sample(limits.slice(0, 1), limits)) {
     const servers = await Servers.cluster(1, [...quick, ...flags]);
     try {
       const [server] = servers.all as [ServerProcess];

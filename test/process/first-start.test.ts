@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { soak } from '../soak.js';
 import { quorate } from './commands.js';
 import { freePort } from './free-port.js';
 import { recordsAt, ServerProcess, Servers, statusAt } from './servers.js';
@@ -43,7 +44,7 @@ test('a first server that lost its disk finds the others by its old command', as
   }
 });
 
-test('killed while it asks to join, it does not create a cluster either', async () => {
+soak('killed while it asks to join, it does not create a cluster either', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);
@@ -67,7 +68,7 @@ test('killed while it asks to join, it does not create a cluster either', async 
   }
 });
 
-test('with EXPECT empty machines join the cluster that was restored meanwhile', async () => {
+soak('with EXPECT empty machines join the cluster that was restored meanwhile', async () => {
   const servers = new Servers([...quick, '--expect', '3']);
   try {
     const all: ServerProcess[] = [];
@@ -95,7 +96,7 @@ test('with EXPECT empty machines join the cluster that was restored meanwhile', 
   }
 });
 
-test('three machines made from the image of one that waited are three servers', async () => {
+soak('three machines made from the image of one that waited are three servers', async () => {
   const servers = new Servers([...quick, '--expect', '3']);
   try {
     const image = await servers.place('server1');

@@ -9,6 +9,7 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { soak } from '../soak.js';
 import { recordsAt, type ServerProcess, Servers } from './servers.js';
 
 const quick = ['--stabilisation', '300'];
@@ -60,7 +61,7 @@ test('a wiped server takes its own place, and its old self is forgotten', async 
   }
 });
 
-test('a server that leaves is replaced first, told last, and ends', async () => {
+soak('a server that leaves is replaced first, told last, and ends', async () => {
   const servers = await Servers.cluster(4, quick);
   try {
     await servers.until('a standby', hasStandby);

@@ -120,35 +120,6 @@ test('SIGTERM while joining ends within a second, and the folder can join later'
   }
 });
 
-test('all servers come back under other ports, and find each other by PEERS', async () => {
-  const servers = await Servers.cluster(3, quick);
-  try {
-    await servers.untilVoters(3);
-    const client = await servers.client();
-    await client.append('before');
-    await client.close();
-    await Promise.all(servers.all.map((server) => server.stop()));
-    const moved: ServerProcess[] = [];
-    for (const { name } of [...servers.all]) {
-      const again = await servers.place(name);
-      moved.push(again);
-    }
-    const peers = moved.map(({ address }) => address);
-    await Promise.all(moved.map((server) => server.start({ peers, flags: quick })));
-    await servers.untilVoters(3, 20_000);
-    await servers.until('all are known where they are now', ({ members }) =>
-      moved.every(({ name, address }) => {
-        const found = members.find((member) => member.name === name);
-        return found?.addresses.includes(address) === true;
-      }),
-    );
-    await (await servers.client()).append('after');
-    for (const server of moved) assert.equal(await recordsAt(server.address), ['before', 'after']);
-  } finally {
-    await servers.stopAll();
-  }
-});
-
 /** Addresses at which there is no server of ours; what listens there is added to `others`. */
 async function wrongPeers(others: net.Server[], self: ServerProcess): Promise<readonly Wrong[]> {
   const web = await listen(http.createServer((_request, response) => response.end('hello')));

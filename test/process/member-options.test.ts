@@ -8,6 +8,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus, MemberStatus } from '../../src/wire/client/client-messages.js';
+import { soak } from '../soak.js';
 import { quorate } from './commands.js';
 import { Servers, statusAt } from './servers.js';
 
@@ -62,7 +63,7 @@ test('zones and the standby are the same at every server, in the table and as JS
   }
 });
 
-test('two clusters of one name that meet tell of each other, and stay apart', async () => {
+soak('two clusters of one name that meet tell of each other, and stay apart', async () => {
   const servers = new Servers(quick);
   try {
     const one = await servers.place('server1');

@@ -9,6 +9,7 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { soak } from '../soak.js';
 import { freePort } from './free-port.js';
 import { recordsAt, ServerProcess, Servers, within } from './servers.js';
 
@@ -16,7 +17,7 @@ const quick = ['--stabilisation', '300'];
 /** In a log line. */
 const debugLevel = 20;
 
-test('two servers are one voter and a standby, four are three voters and a standby', async () => {
+soak('two servers are one voter and a standby, four are three voters and a standby', async () => {
   const servers = await Servers.cluster(2, quick);
   try {
     await servers.until('a standby', (status) => roles(status) === 'standby voter');
@@ -33,7 +34,7 @@ test('two servers are one voter and a standby, four are three voters and a stand
   }
 });
 
-test('a standby takes the place of a removed voter, which is told', async () => {
+soak('a standby takes the place of a removed voter, which is told', async () => {
   const servers = await Servers.cluster(4, quick);
   try {
     await servers.until('a standby', (status) => roles(status) === 'standby voter voter voter');
@@ -74,13 +75,14 @@ test('the leader can be removed: another leads, and writes go on', async () => {
   }
 });
 
-test('a server joins through a follower when another than the founding member leads', async () => {
+soak('a server joins through a follower when another than the founding member leads', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);
     const client = await servers.client();
     await client.append('before');
-    await client.transferLeader('server3');
+    assert.match(await client.transferLeader('server3'), /is the leader now/);
+    assert.is((await servers.leader()).name, 'server3');
     // Only the founding member is named as its peer: it neither leads nor will it.
     const joiningServer = await servers.place('server4');
     await servers.start(joiningServer, { peers: [servers.byName('server1').address] });
@@ -112,29 +114,19 @@ test('all servers come back under other ports, without a change of the configura
       await servers.start(server, { peers });
     }
     await servers.untilVoters(3);
-    for (const server of moved) assert.equal(await recordsAt(server.address), ['before']);
+    await servers.until('all are known where they are now', ({ members }) =>
+      moved.every(({ name, address }) => {
+        return members.some((member) => member.name === name && member.addresses.includes(address));
+      }),
+    );
+    await (await servers.client()).append('after');
+    for (const server of moved) assert.equal(await recordsAt(server.address), ['before', 'after']);
     const changes = moved[0]?.lines.filter(({ msg }) => msg === 'membership change proposed');
     assert.is(changes?.length, 0);
     const repeated = moved[0]?.lines.filter(({ msg, level }) => {
       return msg === 'membership' && level !== debugLevel;
     });
     assert.equal(repeated, [], 'old changes are not reported again');
-  } finally {
-    await servers.stopAll();
-  }
-});
-
-test('leadership goes where it is sent', async () => {
-  const servers = await Servers.cluster(3, quick);
-  try {
-    await servers.untilVoters(3);
-    const client = await servers.client();
-    for (let round = 0; round < 3; round++) {
-      const target = await someFollower(servers);
-      assert.match(await client.transferLeader(target.name), /is the leader now/);
-      assert.is((await servers.leader()).name, target.name);
-      await client.append(`round ${round}`);
-    }
   } finally {
     await servers.stopAll();
   }
@@ -157,7 +149,7 @@ test('SIGTERM of the leader hands over first and ends within a second', async ()
   }
 });
 
-test('a server with a wiped folder joins as a new member and never as the old one', async () => {
+soak('a server with a wiped folder joins as a new member and never as the old one', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);

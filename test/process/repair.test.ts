@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { soak } from '../soak.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from './servers.js';
 
 const quick = ['--stabilisation', '300'];
@@ -53,7 +54,7 @@ test('a member with a damaged log starts over and takes the place of its old sel
   }
 });
 
-test('where there is no leader a damaged log is left as it is, until someone does', async () => {
+soak('where there is no leader a damaged log is left as it is, until someone does', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);
@@ -81,7 +82,7 @@ test('where there is no leader a damaged log is left as it is, until someone doe
   }
 });
 
-test('a leader that has yet to notice that it lost its majority is not believed', async () => {
+soak('a leader that has yet to notice that it lost its majority is not believed', async () => {
   const patient = ['--election-timeout-min', '20000', '--election-timeout-max', '30000'];
   const servers = await Servers.cluster(3, [...quick, ...patient]);
   try {

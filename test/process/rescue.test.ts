@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { soak } from '../soak.js';
 import { assertLines, quorate } from './commands.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from './servers.js';
 
@@ -92,7 +93,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
   }
 });
 
-test('of two that are left the one that is behind is refused, before and after', async () => {
+soak('of two that are left the one that is behind is refused, before and after', async () => {
   const servers = await Servers.cluster(5, quick);
   try {
     await servers.untilVoters(5);

@@ -14,6 +14,7 @@ import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { readSecretFile, writeNewSecret } from '../../src/server/secret-file.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { soak } from '../soak.js';
 import { assertLines, quorate } from './commands.js';
 import { type ServerProcess, Servers } from './servers.js';
 
@@ -148,7 +149,7 @@ async function recordsOf(client: Client): Promise<readonly string[]> {
   }
 }
 
-test('the key is changed by rolling restarts, under load, and nothing is lost', async () => {
+soak('the key is changed by rolling restarts, under load, and nothing is lost', async () => {
   const servers = new Servers(quick);
   try {
     const file = path.join(servers.folder, 'secret.key');

@@ -2,6 +2,8 @@
  * `make stale-read-demo`, one round of it: it ends well, and says what each way of reading gave.
  */
 
+// soak only: process/network-faults freezes a leader too
+
 // time limit: 180 s
 
 import { spawn } from 'node:child_process';

@@ -22,12 +22,13 @@ import {
   snapshotFile,
 } from '../../src/storage/snapshots/snapshot-format.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { soak } from '../soak.js';
 import { assertLines } from './commands.js';
 import { type ServerProcess, Servers } from './servers.js';
 
 const flags = ['--stabilisation', '300', '--state-check', '500', '--snapshot-entries', '100'];
 
-test('three servers have one state, entry after entry, over a restart', async () => {
+soak('three servers have one state, entry after entry, over a restart', async () => {
   const servers = await Servers.cluster(3, flags);
   try {
     await servers.untilVoters(3);
@@ -140,7 +141,7 @@ test('a member whose state was changed gets that of the others, without a restar
   }
 });
 
-test('its folder is marked: anyone who starts it again does not get the wrong state', async () => {
+soak('its folder is marked: anyone who starts it again does not get the wrong state', async () => {
   const servers = await Servers.cluster(3, flags);
   try {
     const victim = await harmed(servers);
