@@ -9,6 +9,7 @@ import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KeyOp } from '../../src/machine/commands/key-commands.js';
+import { sample } from '../soak.js';
 import { KeyModel } from './key-model.js';
 import { put, range, remove, txn } from './key-ops.js';
 import { checkPast, Store } from './key-store.js';
@@ -70,7 +71,7 @@ test('a store of many keys is as its plain twin, also after a snapshot was resto
     checkAll(store, model);
     checkAll(restored(store), model);
   });
-  fc.assert(property, { numRuns: 60 });
+  fc.assert(property, { numRuns: sample(20, 60) });
 });
 
 test.run();

@@ -16,6 +16,7 @@ import { Machine } from '../../src/machine/machine.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { MachineModel, replyWord } from '../sim/machine-model.js';
 import type { StreamModel } from '../sim/stream-model.js';
+import { sample } from '../soak.js';
 import { base } from './fixtures.js';
 import { stateHash } from './state-hash.js';
 
@@ -134,7 +135,7 @@ test('streams do what the model says, replica for replica', () => {
       assert.is(stateHash(machine), stateHash(other));
       for (const [name, stamps] of times) compareTimes(machine, model, name, stamps);
     }),
-    { numRuns: Number(process.env['STREAM_RUNS'] ?? 200) },
+    { numRuns: Number(process.env['STREAM_RUNS'] ?? sample(60, 200)) },
   );
 });
 

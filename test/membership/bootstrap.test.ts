@@ -6,6 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { BootstrapWorld, chaosOf, type Server } from './bootstrap-world.js';
 
 /** A world after its troubles: all servers run and see one another. */
@@ -31,7 +32,7 @@ test('servers that all live and can talk found one cluster within a second', () 
 
 test('in every schedule n servers found one cluster, once all live and can talk', () => {
   for (const count of [2, 3, 4, 5]) {
-    for (let seed = 1; seed <= 150; seed++) {
+    for (let seed = 1; seed <= sample(30, 150); seed++) {
       const world = healed(count, count, seed);
       world.run(5000, () => world.areAllIn);
       assert.ok(world.areAllIn, `${count} servers, seed ${seed}: ${words(world)}`);
@@ -48,14 +49,14 @@ test('with more servers than founding members all are in a cluster in the end', 
     [6, 3],
     [5, 2],
   ] as const) {
-    for (let seed = 1; seed <= 150; seed++) {
+    for (let seed = 1; seed <= sample(30, 150); seed++) {
       const world = healed(count, expect, seed);
       world.run(10_000, () => world.areAllIn);
       assert.ok(world.areAllIn, `${count} for ${expect}, seed ${seed}: ${words(world)}`);
       if (world.validate.records.size > world.clusters.size) rivals += 1;
     }
   }
-  assert.ok(rivals > 50, `only ${rivals} runs had records that came to nothing`);
+  assert.ok(rivals > sample(10, 50), `only ${rivals} runs had records that came to nothing`);
 });
 
 test('with wiped folders who cannot go on says which founder is missing, and what to do', () => {

@@ -7,6 +7,7 @@
 import { spawnSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { worlds } from './worlds.js';
 
 function explore(asked: readonly string[], env: NodeJS.ProcessEnv): [number | null, string] {
@@ -19,8 +20,10 @@ function explore(asked: readonly string[], env: NodeJS.ProcessEnv): [number | nu
   return [run.status, `${run.stdout}${run.stderr}`];
 }
 
-test('15,000 states of every world break nothing, and the smallest world is explored whole', () => {
-  const [status, output] = explore([], { STATES: '15000' });
+const states = sample(5000, 15_000);
+
+test('the first states of every world break nothing, and the smallest is explored whole', () => {
+  const [status, output] = explore([], { STATES: String(states) });
   assert.is(status, 0, output);
   for (const name of Object.keys(worlds)) {
     const part = new RegExp(`^${name}: \\{.*\\n(?: {2}depth .*\\n)+`, 'm').exec(output)?.[0] ?? '';
@@ -28,7 +31,7 @@ test('15,000 states of every world break nothing, and the smallest world is expl
     assert.ok(last !== null, `${name}: ${output}`);
     const isWhole = last[2] === 'the whole space';
     assert.is(isWhole, name === 'alone', `${name}: ${last[0]}`);
-    assert.ok(isWhole || Number(last[1]) >= 15_000, `${name}: ${last[0]}`);
+    assert.ok(isWhole || Number(last[1]) >= states, `${name}: ${last[0]}`);
   }
 });
 
@@ -40,7 +43,7 @@ const planted: readonly (readonly [string, string, RegExp])[] = [
   ['joint-commit-by-one-half', 'one-change', /is committed and on no quorum of disks$/m],
 ];
 
-for (const [mutant, world, says] of planted) {
+for (const [mutant, world, says] of sample(planted.slice(0, 2), planted)) {
   test(`${mutant} is found in the world ${world}, with the way there`, () => {
     const [status, output] = explore([world], { MUTANT: mutant, STATES: '40000' });
     assert.is(status, 1, output);

@@ -5,10 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { RandomWorld } from './random-world.js';
 
 const only = process.env['SEED'];
-const seedsWanted = Number(process.env['SEEDS'] ?? 500);
+const seedsWanted = Number(process.env['SEEDS'] ?? sample(200, 500));
 const first = only === undefined ? 1 : Number(only);
 const seeds = only === undefined ? seedsWanted : 1;
 

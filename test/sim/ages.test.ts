@@ -7,6 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { watch } from './hooks.js';
 import { calmSwarm } from './many-servers.js';
 import { inMacroTask } from './scheduler.js';
@@ -58,16 +59,12 @@ function play(seed: number, servers: number): World {
 
 test('records go by their age alone, and do go, though clocks jump by days', async () => {
   let trims = 0;
-  for (const [seed, servers] of [
-    [1, 1],
-    [2, 3],
-    [3, 3],
-    [4, 5],
-  ] as const) {
-    const { marks } = await inMacroTask(() => play(seed, servers));
+  const sizes = sample([1, 3], [1, 3, 3, 5]);
+  for (const [at, servers] of sizes.entries()) {
+    const { marks } = await inMacroTask(() => play(at + 1, servers));
     trims += marks.count('age alone trimmed a stream');
   }
-  assert.ok(trims > 10, `${trims}`);
+  assert.ok(trims > sample(5, 10), `${trims}`);
 });
 
 test.run();

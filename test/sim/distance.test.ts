@@ -6,6 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { watch } from './hooks.js';
 import { calmSwarm } from './many-servers.js';
 import { inMacroTask } from './scheduler.js';
@@ -45,7 +46,7 @@ function leaderOf(world: World): SimHost | undefined {
 
 test('who is elected keeps its place', async () => {
   for (const distanceMillis of distances) {
-    for (let seed = 1; seed <= 3; seed++) {
+    for (let seed = 1; seed <= sample(1, 3); seed++) {
       await inMacroTask(() =>
         far(distanceMillis, seed, (world) => {
           const { scheduler, checkers } = world;
@@ -64,7 +65,7 @@ test('who is elected keeps its place', async () => {
 test('a leader without power is replaced within a few round trips', async () => {
   for (const distanceMillis of distances) {
     const times: number[] = [];
-    for (let seed = 1; seed <= 15; seed++) {
+    for (let seed = 1; seed <= sample(7, 15); seed++) {
       await inMacroTask(() =>
         far(distanceMillis, seed, (world) => {
           world.runTo(world.scheduler.nowMillis + 5000 + 10 * seed);

@@ -10,6 +10,7 @@ import * as assert from 'uvu/assert';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import type { Outcome } from '../../src/replica/api.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
+import { sample } from '../soak.js';
 import { watch } from './hooks.js';
 import { calmSwarm } from './many-servers.js';
 import { inMacroTask } from './scheduler.js';
@@ -138,7 +139,7 @@ const plays: readonly [string, Play][] = [
 
 for (const [name, what] of plays) {
   test(`a trim gives space to ${name} whose disks are full`, async () => {
-    for (let seed = 1; seed <= 3; seed++) await inMacroTask(() => play(what, seed));
+    for (let seed = 1; seed <= sample(1, 3); seed++) await inMacroTask(() => play(what, seed));
   });
 }
 

@@ -7,6 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { watch } from './hooks.js';
 import { calmSwarm } from './many-servers.js';
 import { inMacroTask } from './scheduler.js';
@@ -48,7 +49,8 @@ function play(seed: number): World {
 test('no lease ends late, though three leaders and more are lost within its life', async () => {
   let ended = 0;
   let overThree = 0;
-  for (let seed = 1; seed <= 3; seed++) {
+  const seeds = sample(1, 3);
+  for (let seed = 1; seed <= seeds; seed++) {
     const { checkers, swarm, marks } = await inMacroTask(() => play(seed));
     const electionMillis = swarm.raft.electionTicksMax * swarm.tickMillis;
     const late = checkers.leases.lateMillisMax;
@@ -56,7 +58,8 @@ test('no lease ends late, though three leaders and more are lost within its life
     ended += marks.count('lease expired');
     overThree += marks.count('lease lived through three elections');
   }
-  assert.ok(ended > 25 && overThree > 8, `${ended} ended, ${overThree} over three elections`);
+  const isBusy = ended > (25 * seeds) / 3 && overThree > (8 * seeds) / 3;
+  assert.ok(isBusy, `${ended} ended, ${overThree} over three elections`);
 });
 
 test.run();

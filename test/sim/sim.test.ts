@@ -7,6 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { runBatch } from './batch.js';
 import { drawsOf } from './chances.js';
 import { corpus, type SeedList } from './corpus.js';
@@ -38,8 +39,14 @@ function draw(seed: number, without: readonly FaultClass[]): Swarm {
   return drawSwarm(drawsOf(seed), { servers: null, without: new Set(without) });
 }
 
+/** The last seed of each of the last lists. */
+function newest(lists: readonly SeedList[]): readonly SeedList[] {
+  const used = lists.filter(({ seeds }) => seeds.length > 0);
+  return used.slice(-5).map((list) => ({ ...list, seeds: list.seeds.slice(-1) }));
+}
+
 test('a seed gives the same world twice, and in another process', async () => {
-  for (const seed of [3, 8]) {
+  for (const seed of sample([3], [3, 8])) {
     const once = await inMacroTask(() => runSeed(options(seed, { traceLines: 50 })));
     const again = await inMacroTask(() => runSeed(options(seed)));
     assert.is(again.hash, once.hash);
@@ -133,14 +140,14 @@ test('neighbouring seeds give different worlds', async () => {
 
 test(`${seedsWanted} seeds and the corpus: nothing breaks, all comes to rest`, async () => {
   const asked = Array.from({ length: seedsWanted }, (_, i) => 10_001 + i);
-  const lists: readonly SeedList[] = [...corpus(), { seeds: asked, without: [] }];
+  const lists: readonly SeedList[] = [...sample(newest(corpus()), corpus()), { seeds: asked, without: [] }];
   const count = lists.reduce((sum, { seeds }) => sum + seeds.length, 0);
   const marks = new TimeIndex();
   let committed = 0;
   let answers = 0;
   const runs = lists.map((list) => ({ ...batch, ...list }));
   const failures: string[] = [];
-  await runBatch(runs, 2, (result, { without }) => {
+  await runBatch(runs, sample(1, 2), (result, { without }) => {
     const { seed, failure } = result;
     if (failure !== null)
       failures.push(`${failure}\n${replayCommand({ ...batch, seed, without })}`);

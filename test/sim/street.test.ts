@@ -8,10 +8,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
 import { inMacroTask } from './scheduler.js';
 import { runStreet } from './street.js';
 
-const streets = Number(process.env['STREETS'] ?? 12);
+const streets = Number(process.env['STREETS'] ?? sample(4, 12));
 
 test(`${streets} streets: nobody joins a neighbour's cluster or makes a second one`, async () => {
   let people = 0;

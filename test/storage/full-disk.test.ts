@@ -7,6 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { LogBatch, LogStore } from '../../src/storage/log/log-store.js';
+import { sample } from '../soak.js';
 import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { command, commands, WalFixture } from './wal-fixture.js';
@@ -342,7 +343,7 @@ test('a tool that ends anyway is notified of the full disk as of any fault', () 
 });
 
 test('disks that fill and empty by chance, with power cuts: all that was said is there', () => {
-  for (let seed = 1; seed <= 400; seed++) {
+  for (let seed = 1; seed <= sample(60, 400); seed++) {
     const rng = new Rng(seed);
     const bootstrapped = new Fixture();
     bootstrapped.close(bootstrapped.begin('create'));

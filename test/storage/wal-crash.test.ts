@@ -6,6 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import { sample } from '../soak.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { commands, WalFixture } from './wal-fixture.js';
 import { emptyState, stateOf, WalModel, work } from './wal-model.js';
@@ -37,7 +38,7 @@ function validate(disk: MemoryDisk, model: WalModel): string | null {
 
 test('a crash at every operation keeps what was done', () => {
   let crashes = 0;
-  for (let seed = 1; seed <= 12; seed++) {
+  for (let seed = 1; seed <= sample(4, 12); seed++) {
     for (let crashAt = 1; ; crashAt++) {
       const fixture = new WalFixture(new MemoryDisk(), options);
       const { store } = fixture.create();
@@ -53,7 +54,7 @@ test('a crash at every operation keeps what was done', () => {
       }
     }
   }
-  assert.ok(crashes > 1000, `only ${crashes} crashes`);
+  assert.ok(crashes > sample(334, 1000), `only ${crashes} crashes`);
 });
 
 function crashAtEveryStepOfBootstrap(prepared: string | null): void {
@@ -168,15 +169,16 @@ function reopen(path: string, bytes: Uint8Array): number | string {
     : error.code;
 }
 
-test('a last write of 64 KiB cut at thousands of places opens, without its end', () => {
+test('a last write of 64 KiB cut at many places opens, without its end', () => {
   const { path, after, start, end } = longTail();
   assert.ok(end - start > 64 * 1024);
   const outcomes = new Map<number | string, number>();
+  const near = sample(512, 2048);
   // Every byte of the first and last sectors and of every sector's ends; the rest in steps.
   for (let cut = start; cut <= end; cut++) {
     const inSector = cut % 512;
-    const isNear = cut < start + 2048 || cut > end - 2048 || inSector < 2 || inSector > 509;
-    if (!isNear && cut % 61 !== 0) continue;
+    const isNear = cut < start + near || cut > end - near || inSector < 2 || inSector > 509;
+    if (!isNear && cut % sample(251, 61) !== 0) continue;
     const bytes = after.slice();
     bytes.fill(0, cut);
     const outcome = reopen(path, bytes);

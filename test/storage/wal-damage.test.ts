@@ -15,6 +15,7 @@ import {
   writeBatchHeader,
 } from '../../src/storage/segments/batch.js';
 import { sectorBytes } from '../../src/storage/segments/segment-header.js';
+import { sample } from '../soak.js';
 import { MemoryDisk } from './memory-disk.js';
 import { checksum, commands, WalFixture } from './wal-fixture.js';
 
@@ -64,7 +65,7 @@ function reopen(files: ReadonlyMap<string, Uint8Array>): RecoveredLog | string {
   }
 }
 
-test('20,000 flipped bits: each noticed, harmless, or in a last write that nothing proves', () => {
+test('flipped bits: each noticed, harmless, or in a last write that nothing proves', () => {
   const outcomes = { noticed: 0, harmless: 0, unproved: 0 };
   const rng = new Rng(7);
   for (const ending of ['clean stop', 'mark', 'none'] as const) {
@@ -72,7 +73,7 @@ test('20,000 flipped bits: each noticed, harmless, or in a last write that nothi
     const paths = [...files.keys()];
     const whole = reopen(files) as RecoveredLog;
     assert.is(whole.lastIndex, lastIndex);
-    for (let i = 0; i < 6700; i++) {
+    for (let i = 0; i < sample(1675, 6700); i++) {
       const path = paths[rng.below(paths.length)] as string;
       const bytes = files.get(path) as Uint8Array;
       const at = rng.below(bytes.length);
@@ -96,7 +97,7 @@ test('20,000 flipped bits: each noticed, harmless, or in a last write that nothi
       }
     }
   }
-  assert.ok(outcomes.noticed > 5000, JSON.stringify(outcomes));
+  assert.ok(outcomes.noticed > sample(1250, 5000), JSON.stringify(outcomes));
   assert.ok(outcomes.unproved > 0, JSON.stringify(outcomes));
 });
 
@@ -291,7 +292,7 @@ test('a payload of nonsense under right checksums is damage, never an exception'
   const path = 'data/wal/000000000002.wal';
   const whole = files.get(path) as Uint8Array;
   let noticed = 0;
-  for (let i = 0; i < 10_000; i++) {
+  for (let i = 0; i < sample(2000, 10_000); i++) {
     const bytes = whole.slice();
     const header = readBatchHeader(bytes, sectorBytes, 2, checksum);
     if (header === null) throw new Error('no batch where one was');
@@ -309,7 +310,7 @@ test('a payload of nonsense under right checksums is damage, never an exception'
     assert.match(found, /damaged at byte \d+/);
     noticed++;
   }
-  assert.ok(noticed > 3000, `${noticed}`);
+  assert.ok(noticed > sample(600, 3000), `${noticed}`);
 });
 
 test('an unreadable segment is damage, not the end of the log', () => {

@@ -1,5 +1,5 @@
 /**
- * Feeds a decoder with damaged and with random bytes. FUZZ_RUNS says how many (50,000 by default).
+ * Feeds a decoder with damaged and with random bytes. FUZZ_RUNS says how many (50,000 in a soak).
  * A decoder may throw WireError and nothing else; what it does accept must, where the format is
  * canonical, be written back as the same bytes. The seed is fixed; a failure prints the input.
  */
@@ -8,9 +8,10 @@ import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { WireError } from '../../src/wire/bytes/wire-error.js';
+import { sample } from '../soak.js';
 
 /** How many inputs each fuzzer tries. */
-const fuzzRuns = Number(process.env['FUZZ_RUNS'] ?? 50_000);
+const fuzzRuns = Number(process.env['FUZZ_RUNS'] ?? sample(10_000, 50_000));
 
 /** Most that one input may cost, microseconds of CPU (a busy machine does not count); a collection
  * of garbage may fall into it. */
