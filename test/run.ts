@@ -5,7 +5,7 @@
  * always `N passed, N failed`: the CI reads it.
  *
  * Usage: node --import tsx test/run.ts [OPTION …] [FILTER …]
- *   --jobs N         files at once (3: on two cores, one file computes while another waits)
+ *   --jobs N         files at once (4: on two cores, two compute while two wait)
  *   --limit SECONDS  for each file that states none by a line `// time limit: 300 s` (120)
  *   --root FOLDER    where the files are (test)
  *   --coverage       prints what the tests reached (c8, by .c8rc.json) before the last line
@@ -69,7 +69,7 @@ function readOptions(args: readonly string[]): RunOptions {
     args: [...args],
     allowPositionals: true,
     options: {
-      jobs: { type: 'string', default: '3' },
+      jobs: { type: 'string', default: '4' },
       limit: { type: 'string', default: '120' },
       root: { type: 'string', default: 'test' },
       coverage: { type: 'boolean', default: false },

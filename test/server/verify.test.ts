@@ -25,10 +25,11 @@ import {
   loadIdentity,
   saveIdentity,
 } from '../../src/storage/folder/folder-files.js';
+import { sample } from '../soak.js';
 import { makeSmallFolder } from './small-folder.js';
 
 /** How many bits are turned; FLIPS=100000 is the long run. */
-const flips = Number(process.env['FLIPS'] ?? 1000);
+const flips = Number(process.env['FLIPS'] ?? sample(200, 1000));
 
 const parent = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-verify-'));
 const data = path.join(parent, 'data');
