@@ -101,6 +101,8 @@ const table = [
       'storage/(?:disk/disk|log/log-store|snapshots/snapshot-store)\\.ts',
       'transport/api/transport\\.ts',
     ],
+    // docs/adr/0067.
+    packages: ['sorted-btree'],
   },
   { name: 'front-base', from: 'front/base/', files: ['base/', 'wire/', 'replica/api\\.ts'] },
   ...['native', 'http', 'etcd', 'zookeeper'].map((front) => ({

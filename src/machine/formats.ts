@@ -12,13 +12,13 @@ import {
   sessionFormat,
   versionFormat,
 } from './cluster/cluster-format.js';
-import { leaseFormat } from './cluster/lease-format.js';
 import type { HasStream } from './command-format.js';
 import { type CommandFormat, type CommandWeight, place, type RowFormat } from './command-format.js';
 import type { Command, Reply } from './commands/commands.js';
 import { groupFormat } from './groups/group-format.js';
 import { idempotencyFormat } from './idempotency/idempotency-format.js';
 import { keyFormat } from './keys/key-format.js';
+import { leaseFormat } from './leases/lease-format.js';
 import type { StateRow } from './snapshot/state-rows.js';
 import { streamFormat } from './streams/stream-format.js';
 

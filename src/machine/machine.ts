@@ -19,10 +19,8 @@ import type {
   MemberInfo,
   Term,
 } from '../raft/types.js';
-import { type LeaseBook, Leases } from './cluster/leases.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
-import { Sessions } from './cluster/sessions.js';
 import type {
   ApplyMeta,
   Command,
@@ -42,7 +40,9 @@ import type { ChangeBook } from './keys/key-history.js';
 import { KeyScan } from './keys/key-scan.js';
 import { KeyTransactions } from './keys/key-transaction.js';
 import { KeyValues } from './keys/key-values.js';
+import { type LeaseBook, Leases } from './leases/leases.js';
 import { numbersBehind } from './new-cluster.js';
+import { Sessions } from './sessions/sessions.js';
 import type {
   FrozenState,
   HistoryRow,

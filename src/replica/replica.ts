@@ -50,9 +50,9 @@ import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
 import { Operator } from './operator.js';
 import { Peers, type SelfIdentity } from './peers.js';
-import { ChangeNotifier } from './reads/change-notifier.js';
 import { LocalReads } from './reads/local-reads.js';
 import { clusterStatus, lastBackup } from './status.js';
+import { ChangeNotifier } from './watches/change-notifier.js';
 
 /** Settings of a replica. */
 export interface ReplicaOptions {

@@ -10,7 +10,7 @@ import { promised } from '../../src/server/folder/disk-faults.js';
 import { wholeMachine } from '../../src/server/offline/stopped-backup.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { type Identity, loadIdentity } from '../../src/storage/folder/folder-files.js';
-import { type OpenedWal, openWal } from '../../src/storage/log/wal.js';
+import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 

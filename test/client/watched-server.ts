@@ -7,7 +7,7 @@ import type { Clock } from '../../src/base/clock.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import { Machine } from '../../src/machine/machine.js';
 import type { Entry, LogBase } from '../../src/raft/types.js';
-import { KeyWatches } from '../../src/replica/reads/key-watches.js';
+import { KeyWatches } from '../../src/replica/watches/key-watches.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
 
 /** What the log of the cluster begins from. */

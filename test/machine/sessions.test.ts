@@ -5,13 +5,13 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Reply } from '../../src/machine/commands/commands.js';
+import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import {
   repliesBytesMax,
   sessionsMax,
   storedRepliesMax,
-} from '../../src/machine/cluster/sessions.js';
-import type { Reply } from '../../src/machine/commands/commands.js';
-import type { SessionTag } from '../../src/machine/commands/session-tag.js';
+} from '../../src/machine/sessions/sessions.js';
 import { Bench, outcome } from './fixtures.js';
 import { put } from './key-ops.js';
 

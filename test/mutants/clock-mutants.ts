@@ -12,7 +12,7 @@ export const clockMutants: readonly Mutant[] = [
   {
     name: 'records-age-by-a-wall-clock',
     traps: [],
-    file: 'src/machine/cluster/leases.ts',
+    file: 'src/machine/leases/leases.ts',
     from: 'this.#parts.streams.expire(index, this.#leaseMillis);',
     to: 'this.#parts.streams.expire(index, meta.timeMillis);',
     killer: { file: streamsTest, test: 'retention by age: no record goes before' },

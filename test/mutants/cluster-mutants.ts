@@ -65,7 +65,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: 'old-watches-wait',
     traps: [54],
-    file: 'src/replica/reads/key-watches.ts',
+    file: 'src/replica/watches/key-watches.ts',
     from: 'if (this.#live.next <= beganAnewAt) this.renewed();\n    else if',
     to: 'if',
     killer: {

@@ -22,7 +22,7 @@ export const compactionMutants: readonly Mutant[] = [
   {
     name: 'vote-left-in-the-segment-before',
     traps: [30],
-    file: 'src/storage/log/running-wal.ts',
+    file: 'src/storage/log/wal.ts',
     from: 'if (!this.#hasBatch) this.#builder',
     to: 'if (isFresh) this.#builder',
     killer: { file: 'storage/compaction.test.ts', test: 'trap 30' },

@@ -21,7 +21,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: 'lease-time-of-another-term',
     traps: [37],
-    file: 'src/machine/cluster/leases.ts',
+    file: 'src/machine/leases/leases.ts',
     from: 'if (counted !== term) {',
     to: 'if (counted < 0) {',
     killer: { file: leasesTest, test: 'trap 37: what a deposed leader says of the time' },

@@ -49,7 +49,7 @@ export const queueMutants: readonly Mutant[] = [
   {
     name: 'job-kept-by-an-ended-lease',
     traps: [],
-    file: 'src/machine/cluster/leases.ts',
+    file: 'src/machine/leases/leases.ts',
     from: 'this.#parts.groups.release(id);',
     to: '',
     killer: { file: machineTest, test: 'the end of a lease releases its records' },

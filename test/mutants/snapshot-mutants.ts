@@ -14,7 +14,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'snapshot-without-sessions',
     traps: [45],
-    file: 'src/machine/cluster/sessions.ts',
+    file: 'src/machine/sessions/sessions.ts',
     from: 'return { rows: rowsOf([...this.#byId.values()]) };',
     to: 'return { rows: [] };',
     killer: { file: machineTest, test: 'trap 45: a request that was repeated' },
@@ -41,7 +41,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'frozen-sessions-change',
     traps: [42],
-    file: 'src/machine/cluster/sessions.ts',
+    file: 'src/machine/sessions/sessions.ts',
     from: '    if (session.epoch === this.#epoch) return session;\n',
     to: '    if (session.epoch <= this.#epoch) return session;\n',
     killer: { file: machineTest, test: goesOn },

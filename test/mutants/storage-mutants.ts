@@ -5,7 +5,7 @@
 
 import type { Mutant } from './mutant.js';
 
-const running = 'src/storage/log/running-wal.ts';
+const running = 'src/storage/log/wal.ts';
 const space = 'src/storage/log/disk-space-guard.ts';
 
 /** What becomes of a write that failed. */
@@ -134,7 +134,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'session-gap-accepted',
     traps: [],
-    file: 'src/machine/cluster/sessions.ts',
+    file: 'src/machine/sessions/sessions.ts',
     from: '    if (sequence > expected) {\n',
     to: '    if (sequence > expected + 1) {\n',
     killer: { file: 'machine/sessions.test.ts', test: '' },

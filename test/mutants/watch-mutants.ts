@@ -48,7 +48,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: 'future-told-early',
     traps: [54],
-    file: 'src/replica/reads/watcher-group.ts',
+    file: 'src/replica/watches/watcher-group.ts',
     from: 'if (modRevision < this.next) return false;',
     to: '',
     killer: { file: serverTest, test: 'trap 54: a watch of the future hears nothing before' },
@@ -57,7 +57,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: 'future-takes-others-along',
     traps: [54],
-    file: 'src/replica/reads/key-watches.ts',
+    file: 'src/replica/watches/key-watches.ts',
     from: 'this.#live.skipTo(revision + 1);',
     to: 'this.#live.skipTo(watch.next);',
     killer: { file: serverTest, test: 'trap 54: a watch of the future hears nothing before' },
@@ -75,7 +75,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: 'compacted-skipped-in-silence',
     traps: [54],
-    file: 'src/replica/reads/key-watches.ts',
+    file: 'src/replica/watches/key-watches.ts',
     from: 'if (group.next >= compactedRevision) return;',
     to: 'if (group.next >= 0) return;',
     killer: { file: serverTest, test: 'trap 54: a compaction takes nothing from' },
@@ -84,7 +84,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: 'part-taken-for-the-whole',
     traps: [54],
-    file: 'src/replica/reads/watcher-group.ts',
+    file: 'src/replica/watches/watcher-group.ts',
     from: '{ bytes, more: !isThrough }',
     to: '{ bytes, more: false }',
     killer: { file: serverTest, test: 'trap 54: a revision too large for a message' },

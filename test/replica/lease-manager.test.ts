@@ -7,9 +7,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { Leases } from '../../src/machine/cluster/leases.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
+import { Leases } from '../../src/machine/leases/leases.js';
 import type { CommandOutcome } from '../../src/replica/api.js';
 import { LeaseManager } from '../../src/replica/time/lease-manager.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';

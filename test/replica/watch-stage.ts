@@ -9,7 +9,7 @@ import type { KeyValue, WriteOp } from '../../src/machine/commands/key-commands.
 import { keyValueOf } from '../../src/machine/keys/key-version.js';
 import type { Machine } from '../../src/machine/machine.js';
 import type { ClientWatches, WatchListener } from '../../src/replica/api.js';
-import { KeyWatches } from '../../src/replica/reads/key-watches.js';
+import { KeyWatches } from '../../src/replica/watches/key-watches.js';
 import type { WatchRequest, WatchRow } from '../../src/wire/client/client-messages.js';
 import { Bench, text } from '../machine/fixtures.js';
 import { HandClock } from './hand-clock.js';

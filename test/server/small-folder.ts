@@ -25,7 +25,7 @@ import {
   saveBootstrap,
 } from '../../src/storage/folder/folder-files.js';
 import { reserveName } from '../../src/storage/log/disk-space-guard.js';
-import { type OpenedWal, openWal } from '../../src/storage/log/wal.js';
+import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { writeWhole } from '../../src/storage/segments/segment-files.js';
 import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
 import type { SnapshotWriter } from '../../src/storage/snapshots/snapshot-store.js';

@@ -8,7 +8,7 @@ import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js'
 import type { Index, Term } from '../../src/raft/types.js';
 
 /** Maximum number of leases that one entry ends, and of deleted keys after which it ends no more
- * (machine/cluster/leases). */
+ * (machine/leases/leases). */
 const endedAtOnceMax = 1000;
 const keysAtOnceMax = 10_000;
 

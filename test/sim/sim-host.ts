@@ -7,7 +7,7 @@
 import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
 import type { Membership } from '../../src/raft/types.js';
 import type { ScrubFinding } from '../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../src/storage/log/wal.js';
+import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import type { ServerRun } from './bootstrap-checker.js';
 import { witnessOf } from './lost-disks.js';
 import { Media } from './media.js';

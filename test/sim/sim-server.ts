@@ -26,7 +26,7 @@ import {
   saveIdentity,
 } from '../../src/storage/folder/folder-files.js';
 import type { ScrubFinding } from '../../src/storage/log/log-store.js';
-import { createWal, type OpenedWal, openWal } from '../../src/storage/log/wal.js';
+import { createWal, type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import type { WalDeps, WalOptions } from '../../src/storage/log/wal-options.js';
 import { openIncoming } from '../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../src/storage/snapshots/installing.js';

@@ -11,7 +11,7 @@ import { restoreMachine } from '../../src/replica/consensus/restore.js';
 import type { OpenedLog } from '../../src/replica/data-folder.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { Scrub, ScrubFinding } from '../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../src/storage/log/wal.js';
+import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import { Scrubber } from '../../src/storage/offline/scrubber.js';
 import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
 import type { RunningHash } from '../../src/storage/snapshots/snapshot-format.js';

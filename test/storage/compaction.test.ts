@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { Index, LogBase } from '../../src/raft/types.js';
 import type { IndexRange, LogStore } from '../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../src/storage/log/wal.js';
+import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { base, commands, WalFixture } from './wal-fixture.js';
 import { checkEntries, emptyState, stateOf, WalModel, work } from './wal-model.js';

@@ -5,7 +5,7 @@
 
 import type { Entry, Index, LogBase } from '../../src/raft/types.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
-import type { OpenedWal } from '../../src/storage/log/wal.js';
+import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import { openIncoming } from '../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../src/storage/snapshots/installing.js';
 import type {

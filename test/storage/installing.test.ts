@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { Entry, Index } from '../../src/raft/types.js';
-import type { OpenedWal } from '../../src/storage/log/wal.js';
+import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import { countingSink } from '../../src/storage/snapshots/snapshot-reader.js';
 import type { IncomingSnapshot } from '../../src/storage/snapshots/snapshot-store.js';
 import { Follower, leaderSnapshot, own } from './incoming-fixture.js';

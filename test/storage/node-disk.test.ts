@@ -11,7 +11,7 @@ import * as assert from 'uvu/assert';
 import type { Clock } from '../../src/base/clock.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
-import { createWal, type OpenedWal, openWal } from '../../src/storage/log/wal.js';
+import { createWal, type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { diskContract } from './disk-contract.js';
 import { base, commands, EventLog } from './wal-fixture.js';
 

@@ -15,7 +15,7 @@ import {
   loadIdentity,
   saveIdentity,
 } from '../../src/storage/folder/folder-files.js';
-import type { OpenedWal } from '../../src/storage/log/wal.js';
+import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import { asideFolder, settleLog, writeRescued } from '../../src/storage/offline/rescue.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { base, checksum, commands, WalFixture } from './wal-fixture.js';

@@ -9,7 +9,7 @@ import type { Log, LogFields } from '../../src/base/log.js';
 import type { Entry, LogBase } from '../../src/raft/types.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { LogStore } from '../../src/storage/log/log-store.js';
-import { createWal, type OpenedWal, openWal } from '../../src/storage/log/wal.js';
+import { createWal, type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import type { WalDeps, WalOptions } from '../../src/storage/log/wal-options.js';
 import { writeWhole } from '../../src/storage/segments/segment-files.js';
 import type { MemoryDisk } from './memory-disk.js';

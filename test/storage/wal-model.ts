@@ -8,7 +8,7 @@
 import type { Rng } from '../../src/base/rng.js';
 import type { Entry, HardState } from '../../src/raft/types.js';
 import type { LogBatch, LogStore } from '../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../src/storage/log/wal.js';
+import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import { base, command, type WalFixture } from './wal-fixture.js';
 
 /** What a log holds: the terms of its entries after the base, and the hard state. */

@@ -6,7 +6,7 @@
  * Invariants: `#sent` has consecutive sequence numbers, from the lowest whose caller has no result.
  * A number is never given to a second command. Callers get results in order. A write whose
  * caller gave up is in doubt only while it is in `#sent`; afterwards it cannot take effect.
- * Source: Raft thesis 6.3; the server's side is machine/cluster/sessions.
+ * Source: Raft thesis 6.3; the server's side is machine/sessions/sessions.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';

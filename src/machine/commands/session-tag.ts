@@ -1,6 +1,6 @@
 /**
  * The position of a command in its session. Every command that must be applied only once has one.
- * The machine handles it in cluster/sessions.ts.
+ * The machine handles it in sessions/sessions.ts.
  */
 
 /**

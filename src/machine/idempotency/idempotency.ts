@@ -9,12 +9,12 @@
  */
 
 import { idempotencyKeyBytesMax, leaseTtlMillisMax } from '../../base/limits.js';
-import { replyBytes } from '../cluster/sessions.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import type { KeyResult, WriteOp } from '../commands/key-commands.js';
 import { refused } from '../commands/refused.js';
 import { type Deadline, Deadlines, type Timed } from '../deadlines.js';
+import { replyBytes } from '../sessions/sessions.js';
 import { type IdempotencyRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 

@@ -3,7 +3,7 @@
  * expired, when new or renewed ones start to count, and regularly in between, so that a restart
  * loses little time. Records of streams age by the same checkpoints
  * (machine/streams/time-checkpoints). The machine decides which leases expire
- * (machine/cluster/leases).
+ * (machine/leases/leases).
  *
  * Invariants: a new leader writes no checkpoint before it has applied all entries of former
  * leaders, and expires no lease before clients had time to find it and renew. Checkpoints contain
@@ -14,10 +14,10 @@ import { assert } from '../../base/assert.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
-import type { LeaseBook, LeaseState } from '../../machine/cluster/leases.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { commandFormats } from '../../machine/formats.js';
+import type { LeaseBook, LeaseState } from '../../machine/leases/leases.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Entry, Term } from '../../raft/types.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
@@ -143,7 +143,7 @@ function isDue(leases: LeaseBook, leaseMillis: number): boolean {
 const stepMillisMax = 1000;
 
 /**
- * Lease time (machine/cluster/leases) as one server counts it: the last checkpoint in the log, plus
+ * Lease time (machine/leases/leases) as one server counts it: the last checkpoint in the log, plus
  * the time since then by its own monotonic clock. Every server counts, so a new leader continues
  * the count, and the time without a leader is included.
  *

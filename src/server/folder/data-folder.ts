@@ -36,7 +36,7 @@ import {
 } from '../../storage/folder/folder-files.js';
 import type { FolderLock } from '../../storage/folder/folder-lock.js';
 import { reserveName } from '../../storage/log/disk-space-guard.js';
-import { createWal, type OpenedWal, openWal } from '../../storage/log/wal.js';
+import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import type { WalDeps, WalOptions } from '../../storage/log/wal-options.js';
 import { settleLog } from '../../storage/offline/rescue.js';
 import { Scrubber } from '../../storage/offline/scrubber.js';

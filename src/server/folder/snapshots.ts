@@ -13,7 +13,7 @@ import { restoreMachine } from '../../replica/consensus/restore.js';
 import type { OpenedLog } from '../../replica/data-folder.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { ProgressLog } from '../../storage/disk/progress-log.js';
-import type { OpenedWal } from '../../storage/log/wal.js';
+import type { OpenedWal } from '../../storage/log/open-wal.js';
 import { incomingFolder } from '../../storage/snapshots/incoming-files.js';
 import { SnapshotFiles, snapshotsFolder } from '../../storage/snapshots/snapshot-files.js';
 import type { NewHash } from '../../storage/snapshots/snapshot-format.js';

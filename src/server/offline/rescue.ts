@@ -28,7 +28,7 @@ import type { Disk, DiskError } from '../../storage/disk/disk.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { type Identity, loadAddressBook, loadIdentity } from '../../storage/folder/folder-files.js';
 import type { FolderLock } from '../../storage/folder/folder-lock.js';
-import { type OpenedWal, openWal } from '../../storage/log/wal.js';
+import { type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import type { WalDeps } from '../../storage/log/wal-options.js';
 import { asideFolder, settleLog, writeRescued } from '../../storage/offline/rescue.js';
 import { nodeClock } from '../../transport/api/node-clock.js';

@@ -20,7 +20,7 @@ import { type TransferPart, TransferReader } from '../../replica/snapshot/transf
 import type { DiskError } from '../../storage/disk/disk.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { type Identity, loadIdentity } from '../../storage/folder/folder-files.js';
-import { type OpenedWal, openWal } from '../../storage/log/wal.js';
+import { type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import { settleLog } from '../../storage/offline/rescue.js';
 import { openSnapshot } from '../../storage/snapshots/snapshot-reader.js';
 import type { SnapshotSource, SnapshotWriter } from '../../storage/snapshots/snapshot-store.js';

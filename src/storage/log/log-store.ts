@@ -1,5 +1,5 @@
 /**
- * The interface to the replicated log on disk, as replica/ uses it. `running-wal.ts` implements it.
+ * The interface to the replicated log on disk, as replica/ uses it. `wal.ts` implements it.
  */
 
 import type {

@@ -1,122 +1,455 @@
 /**
- * Creates and opens the write-ahead log of a member. Creating it writes one segment with the base
- * record, from which the log starts, and reports success once that is on disk. Opening reads and
- * verifies the whole log (`wal-recovery.ts`). It returns a `RunningWal` and the recovered state.
+ * The write-ahead log while it is open. Only one write is in flight. Batches that arrive meanwhile
+ * wait and share the next write (group commit). A write ends when it is on disk, because segments
+ * are opened with O_DSYNC. Then the index is updated and the callbacks are called in order. A write
+ * without disk space waits (`disk-space-guard.ts`). Any other failure is fatal, and no callback is
+ * called any more (docs/storage.md). `open-wal.ts` creates and opens logs, `batch.ts` has the
+ * format of batches, and `wal-reader.ts` reads them.
+ *
+ * Invariant: a byte of a segment never changes once it was written, and a write starts only when
+ * the one before it is on disk. Recovery depends on both.
  */
 
 import { assert } from '../../base/assert.js';
-import { type Entry, type LogBase, noMember } from '../../raft/types.js';
-import type { DiskError } from '../disk/disk.js';
-import { firstManifest } from '../segments/manifest.js';
-import { openSegment, writeInto, writeWhole } from '../segments/segment-files.js';
-import { segmentIdOf, segmentName } from '../segments/segment-header.js';
-import { firstContent } from './log-reset.js';
-import type { LogStore, RecoveredLog } from './log-store.js';
-import { RunningWal } from './running-wal.js';
-import { completeWalOptions, type WalDeps, type WalOptions } from './wal-options.js';
-import { type JustMade, type RecoveredFiles, recoverWal } from './wal-recovery.js';
-
-/** A log that was opened. */
-export interface OpenedWal {
-  readonly store: LogStore;
-  readonly recovered: RecoveredLog;
-}
-
-/** Callback of opening. `opened` is null exactly when there is an error. */
-export type OpenDone = (error: DiskError | null, opened: OpenedWal | null) => void;
-
-const firstSegmentId = 1;
+import type { Clock, Timer } from '../../base/clock.js';
+import { frameBytesMax } from '../../base/limits.js';
+import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
+import { encodeEntries } from '../../wire/log/entry-codec.js';
+import type { DiskError, DiskFile } from '../disk/disk.js';
+import { batchOverheadBytes, WriteBuilder } from '../segments/batch.js';
+import type { Manifest } from '../segments/manifest.js';
+import { SegmentPool } from '../segments/segment-files.js';
+import { encodeSegmentHeader, sectorBytes } from '../segments/segment-header.js';
+import type { LogIndex } from '../segments/segment-index.js';
+import { DiskSpaceGuard } from './disk-space-guard.js';
+import { type LiveLog, LogCleaner } from './log-cleaner.js';
+import type { IndexRange, LogBatch, LogStore, Shortage, WriteTimes } from './log-store.js';
+import type { WalDeps, WalOptions } from './wal-options.js';
+import { type ReadDone, WalReader } from './wal-reader.js';
 
 /**
- * Opens the log in `options.directory`. Errors: ENOENT (there is no log), DAMAGED (the message has
- * file, byte, entries and what to do), WRONG_CLUSTER, NEWER_FORMAT, or the disk's own. The first
- * four leave the log unchanged.
- * @throws RangeError when the options are wrong.
+ * Longest write, bytes, so that the first batches do not wait for all later ones. The largest entry
+ * fits with its overhead.
  */
-export function openWal(options: WalOptions, deps: WalDeps, done: OpenDone): void {
-  open(completeWalOptions(options), deps, null, done);
+const writeBytesMax = frameBytesMax;
+
+/** A batch in the queue, and how much of it was passed to a write. */
+interface Pending {
+  readonly batch: LogBatch;
+  readonly done: () => void;
+  /** Entries passed to a write; −1 if truncation and hard state were not passed yet either. */
+  taken: number;
 }
 
-function open(
-  options: Required<WalOptions>,
-  deps: WalDeps,
-  made: JustMade | null,
-  done: OpenDone,
-): void {
-  recoverWal(options, deps, made, (error, files) => {
-    if (files === null) return done(error, null);
-    start(options, deps, files, done);
-  });
+/** The state from which an opened log continues. */
+export interface WalStart {
+  readonly index: LogIndex;
+  readonly manifest: Manifest;
+  readonly hardState: HardState;
+  readonly file: DiskFile;
+  readonly segmentId: number;
+  readonly end: number;
+  readonly nextSequence: number;
+  readonly hasSpare: boolean;
+  readonly hasReserve: boolean;
+  /** An earlier process wrote the newest batch, and may have ended before it marked it. */
+  readonly needsMark: boolean;
 }
 
-/**
- * Creates an empty log that starts after `base`, and opens it once it is on disk. Errors: EEXIST
- * (there already is a log), or the disk's own.
- * @throws RangeError when the options are wrong.
- */
-export function createWal(options: WalOptions, base: LogBase, deps: WalDeps, done: OpenDone): void {
-  const all = completeWalOptions(options);
-  const { directory } = all;
-  const { disk, prepared } = deps;
-  const hardState = { term: 0, vote: noMember };
-  const beginning = { segmentId: firstSegmentId, sequence: 1, base, hardState };
-  const content = firstContent(all, beginning, deps.checksum);
-  disk.makeDirectory(directory, (makeError) => {
-    if (makeError !== null) return done(makeError, null);
-    disk.list(directory, (listError, names) => {
-      if (listError !== null) return done(listError, null);
-      if (names.some((name) => segmentIdOf(name) !== null)) {
-        return done({ code: 'EEXIST', message: `${directory}: there is a log already` }, null);
+/** The log of one member. */
+export class Wal implements LogStore {
+  readonly #options: Required<WalOptions>;
+  readonly #deps: WalDeps;
+  readonly #index: LogIndex;
+  readonly #keeper: LogCleaner;
+  readonly #pool: SegmentPool;
+  readonly #reader: WalReader;
+  readonly #space: DiskSpaceGuard;
+  readonly #builder: WriteBuilder;
+  readonly #timer: WriteTimer;
+
+  // Where the next write goes: everything before is on disk.
+  #file: DiskFile;
+  #segmentId: number;
+  #end: number;
+  #previousEnd = 0;
+  #nextSequence: number;
+  #hardState: HardState;
+
+  /** Last index passed to `append`, and last one for `read`: on disk, and not to be truncated. */
+  #lastAppended: Index;
+  #readableLast: Index;
+  /** Counts truncations, so that a read detects one that came meanwhile. */
+  #cuts = 0;
+
+  readonly #queue: Pending[] = [];
+  /** The next entry is the first one in a new segment, so it may have any length. */
+  #mayOverflow = false;
+  #isWriting = false;
+  #isDead = false;
+  #closing: (() => void) | null = null;
+  /** No later batch proves yet that the newest one is on disk. */
+  #needsMark: boolean;
+  #markTimer: Timer | null = null;
+  /** The newest batch marks a clean stop. */
+  #isStopWritten = false;
+
+  constructor(options: Required<WalOptions>, deps: WalDeps, start: WalStart) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#index = start.index;
+    this.#file = start.file;
+    this.#segmentId = start.segmentId;
+    this.#end = start.end;
+    this.#nextSequence = start.nextSequence;
+    this.#hardState = start.hardState;
+    this.#lastAppended = start.index.lastIndex;
+    this.#readableLast = start.index.lastIndex;
+    const { disk, checksum } = deps;
+    const { directory } = options;
+    const pool = new SegmentPool(disk, directory);
+    this.#pool = pool;
+    this.#reader = new WalReader(start.index, pool, directory, checksum);
+    const freeSpace = (done: (isMade: boolean) => void): void => this.#space.freeSpace(done);
+    this.#keeper = new LogCleaner(start.manifest, { ...deps, directory, pool, freeSpace });
+    const stuck = (): void => this.#maybeGiveUp();
+    const failed = (error: DiskError): void => this.#die(error);
+    const { hasSpare, hasReserve, segmentId } = start;
+    const files = { nextSegmentId: segmentId + 1, hasSpare, hasReserve };
+    this.#space = new DiskSpaceGuard(options, { disk, clock: deps.clock, stuck, failed }, files);
+    this.#builder = new WriteBuilder(checksum);
+    this.#timer = new WriteTimer(deps.clock);
+    this.#needsMark = start.needsMark;
+    this.#maybePrepareSpare();
+    this.#maybeArmMark();
+  }
+
+  append(batch: LogBatch, done: () => void): void {
+    if (this.#isDead) return;
+    assert(this.#closing === null, 'append to a log that is closing');
+    this.#admit(batch);
+    this.#queue.push({ batch, done, taken: -1 });
+    if (!this.#isWriting) this.#startWrite();
+  }
+
+  read(firstIndex: Index, lastIndex: Index, bytesMax: number, done: ReadDone): void {
+    const last = Math.min(lastIndex, this.#readableLast);
+    const isLive = firstIndex >= this.#index.firstIndex;
+    if (firstIndex > last || !(isLive || this.#keeper.archive.holds(firstIndex))) {
+      this.#deps.clock.afterTurn(() => done(null, []));
+      return;
+    }
+    const cuts = this.#cuts;
+    const { moves } = this.#keeper;
+    const reader = isLive ? this.#reader : this.#keeper.archive;
+    reader.read({ first: firstIndex, last, bytesMax }, (error, entries) => {
+      // Truncated entries must not be returned, and compaction may have removed a segment that
+      // cannot be read. In both cases, read again.
+      const isOld = cuts !== this.#cuts || (error !== null && moves !== this.#keeper.moves);
+      if (isOld) this.read(firstIndex, lastIndex, bytesMax, done);
+      else done(error, entries);
+    });
+  }
+
+  rangesUpTo(baseIndex: Index): readonly IndexRange[] {
+    return this.#keeper.rangesUpTo(baseIndex, this.#live);
+  }
+
+  bytesAfter(index: Index): number {
+    const files = this.#index.segments().filter(({ last }) => last > index);
+    return files.length * this.#options.segmentBytesMax;
+  }
+
+  compact(
+    base: LogBase,
+    holdsRecords: (range: IndexRange) => boolean,
+    done: (freedBytes: number) => void,
+  ): void {
+    if (this.#isDead || this.#closing !== null) return;
+    this.#keeper.compact(base, this.#live, holdsRecords, done);
+  }
+
+  archived(): readonly IndexRange[] {
+    return this.#keeper.archived(this.#index);
+  }
+
+  watchSpace(watcher: (shortage: Shortage | null) => void): void {
+    this.#space.watch(watcher);
+  }
+
+  segmentLeft(entries: number): number {
+    if (this.#space.isStuck) return 0;
+    const { firstIndex, lastIndex } = this.#index;
+    const begun = this.#end / this.#options.segmentBytesMax;
+    const written = this.#index.segments().length - 1 + begun;
+    const wanted = (entries * written) / Math.max(1, lastIndex + 1 - firstIndex);
+    return Math.max(0, 1 - begun - wanted);
+  }
+
+  writeTimes(): WriteTimes {
+    return this.#timer.times;
+  }
+
+  close(done: () => void): void {
+    assert(this.#closing === null, 'a log is closed once');
+    this.#closing = done;
+    this.#markTimer?.cancel();
+    this.#markTimer = null;
+    if (this.#isDead) this.#closeFiles();
+    else if (!this.#isWriting) this.#writeMark(true);
+    else if (this.#space.isStuck) this.#maybeGiveUp();
+  }
+
+  get #live(): LiveLog {
+    // A segment without a batch has no hard state yet.
+    const newestSegment = this.#hasBatch ? this.#segmentId : this.#segmentId - 1;
+    return { index: this.#index, newestSegment };
+  }
+
+  /** Whether the segment has a batch. A crash can leave one with only its header. */
+  get #hasBatch(): boolean {
+    return this.#end > sectorBytes;
+  }
+
+  /** Checks that the batch continues the log, and updates the last indexes. */
+  #admit(batch: LogBatch): void {
+    const { entries } = batch;
+    encodeEntries(entries);
+    const from = batch.truncateFrom;
+    if (from !== null) {
+      assert(from > this.#keeper.base.index, 'a truncation reaches below the base');
+      this.#lastAppended = Math.min(this.#lastAppended, from - 1);
+      this.#readableLast = Math.min(this.#readableLast, from - 1);
+      this.#cuts++;
+    }
+    for (let i = 0; i < entries.length; i++) {
+      const { index } = entries[i] as Entry;
+      assert(index === this.#lastAppended + 1, `entry ${index} after ${this.#lastAppended}`);
+      this.#lastAppended = index;
+    }
+  }
+
+  /** Writes as much of the queue as fits; the queue is not empty, and no write is in flight. */
+  #startWrite(): void {
+    this.#isWriting = true;
+    this.#beginWrite();
+    const taken = this.#takeFromQueue();
+    if (taken < 0) return this.#rotate();
+    this.#write(this.#queue.splice(0, taken));
+    this.#needsMark = true;
+  }
+
+  #beginWrite(): void {
+    const isFresh = this.#end === 0;
+    const segmentId = this.#segmentId;
+    const header = isFresh ? this.#segmentHeader() : null;
+    const durableEnd = this.#end;
+    const sequence = this.#nextSequence;
+    this.#builder.begin({ segmentId, offset: this.#end, durableEnd, sequence, header });
+    // Every segment starts with the hard state, so that older segments can be deleted.
+    if (!this.#hasBatch) this.#builder.setHardState(this.#hardState);
+  }
+
+  /** Adds what fits to the write. @returns number of complete batches; −1 if nothing fits. */
+  #takeFromQueue(): number {
+    const space = this.#options.segmentBytesMax - this.#end;
+    const limit = Math.min(space, writeBytesMax);
+    // An entry longer than a segment makes its own segment longer.
+    this.#mayOverflow = this.#end === 0;
+    let isEmpty = true;
+    for (let i = 0; i < this.#queue.length; i++) {
+      const pending = this.#queue[i] as Pending;
+      const before = pending.taken;
+      const isWhole = this.#take(pending, limit);
+      if (pending.taken > before) isEmpty = false;
+      if (!isWhole) return isEmpty ? -1 : i;
+    }
+    return this.#queue.length;
+  }
+
+  /** Adds as much of one batch to the write as fits. @returns whether all of it fits. */
+  #take(pending: Pending, limit: number): boolean {
+    const builder = this.#builder;
+    const { truncateFrom, hardState, entries } = pending.batch;
+    if (pending.taken < 0) {
+      const isOver = builder.bytesMax + 2 * batchOverheadBytes > limit;
+      if (isOver && !this.#mayOverflow) return false;
+      if (truncateFrom !== null) builder.truncate(truncateFrom);
+      if (hardState !== null) builder.setHardState(hardState);
+      pending.taken = 0;
+      if (entries.length === 0) this.#mayOverflow = false;
+    }
+    for (; pending.taken < entries.length; pending.taken++) {
+      const entry = entries[pending.taken] as Entry;
+      const count = (entry.encoded as Uint8Array).length;
+      const isOver = builder.bytesMax + batchOverheadBytes + count > limit;
+      if (isOver && !this.#mayOverflow) return false;
+      builder.addEntry(entry);
+      this.#mayOverflow = false;
+    }
+    return true;
+  }
+
+  #write(finished: readonly Pending[]): void {
+    this.#builder.finish();
+    this.#writeParts(finished);
+  }
+
+  /**
+   * Repeats the write while the disk has no space. Each try writes the same bytes to the same
+   * place. So a crash leaves at most a torn tail.
+   */
+  #writeParts(finished: readonly Pending[]): void {
+    this.#timer.begun();
+    this.#file.write(this.#builder.parts, this.#end, (error) => {
+      this.#timer.ended();
+      if (error === null) this.#written(finished);
+      else if (!this.#space.waitForSpace(error, () => this.#writeParts(finished))) this.#die(error);
+    });
+  }
+
+  /** Handles a write that is on disk: updates the index, starts the next write, calls callbacks. */
+  #written(finished: readonly Pending[]): void {
+    const builder = this.#builder;
+    for (const batch of builder.written) {
+      if (batch.truncateFrom !== null) this.#index.truncateFrom(batch.truncateFrom);
+      if (batch.firstIndex !== 0) {
+        this.#index.add(batch.firstIndex, batch.lastIndex, batch.offset, batch.length);
       }
-      const name = segmentName(firstSegmentId);
-      const whole = { directory, name, content, bytes: all.segmentBytesMax };
-      const made = (error: DiskError | null): void => {
-        if (error !== null) return done(error, null);
-        disk.syncDirectory(parentOf(directory), (syncError) => {
-          if (syncError !== null) done(syncError, null);
-          else open(all, deps, { content }, done);
-        });
-      };
-      if (prepared == null) writeWhole(disk, whole, made);
-      else writeInto(disk, prepared, whole, made);
+    }
+    this.#end += builder.bytes;
+    this.#nextSequence = builder.sequence;
+    if (builder.hardState !== null) this.#hardState = builder.hardState;
+    this.#readableLast = this.#cutByQueue(this.#index.lastIndex);
+    this.#isWriting = false;
+    this.#maybePrepareSpare();
+    if (this.#queue.length > 0) this.#startWrite();
+    else if (this.#closing !== null) this.#writeMark(true);
+    else this.#maybeArmMark();
+    for (let i = 0; i < finished.length; i++) (finished[i] as Pending).done();
+  }
+
+  /** The last readable index, lowered by truncations that are still in the queue. */
+  #cutByQueue(last: Index): Index {
+    let readable = last;
+    for (const { batch } of this.#queue) {
+      if (batch.truncateFrom !== null) readable = Math.min(readable, batch.truncateFrom - 1);
+    }
+    return readable;
+  }
+
+  /** Switches to the next segment, then writes. */
+  #rotate(): void {
+    this.#space.take((error, file) => {
+      if (file === null) return this.#die(error as DiskError);
+      const old = this.#file;
+      this.#file = file;
+      this.#segmentId++;
+      this.#previousEnd = this.#end;
+      this.#end = 0;
+      this.#index.addSegment(this.#segmentId);
+      // All its data is on disk already, so a failed close loses nothing.
+      old.close(() => {});
+      this.#startWrite();
     });
-  });
+  }
+
+  #segmentHeader(): Uint8Array {
+    const { clusterId, memberId } = this.#options;
+    const whose = { segmentId: this.#segmentId, clusterId, memberId };
+    const place = { firstSequence: this.#nextSequence, previousEnd: this.#previousEnd };
+    return encodeSegmentHeader({ ...whose, ...place }, this.#deps.checksum);
+  }
+
+  /** Prepares the next segment once this one is half full. */
+  #maybePrepareSpare(): void {
+    const isTime = this.#end * 2 >= this.#options.segmentBytesMax;
+    if (isTime && this.#closing === null) this.#space.prepare();
+  }
+
+  #maybeArmMark(): void {
+    if (!this.#needsMark || this.#markTimer !== null) return;
+    this.#markTimer = this.#deps.clock.after(this.#options.markDelayMillis, () => {
+      this.#markTimer = null;
+      if (!this.#isWriting && !this.#isDead) this.#writeMark(false);
+    });
+  }
+
+  /** Writes a batch that proves the one before it. It may exceed the segment's length. */
+  #writeMark(cleanStop: boolean): void {
+    if (cleanStop && this.#isStopWritten) return this.#closeFiles();
+    this.#isWriting = true;
+    this.#needsMark = false;
+    this.#isStopWritten = cleanStop;
+    this.#beginWrite();
+    this.#builder.addMark(cleanStop);
+    this.#write([]);
+  }
+
+  /** Closes without waiting for disk space. What waits for it was never acknowledged. */
+  #maybeGiveUp(): void {
+    if (this.#closing === null || this.#isDead) return;
+    this.#isDead = true;
+    this.#queue.length = 0;
+    this.#closeFiles();
+  }
+
+  #closeFiles(): void {
+    const done = this.#closing;
+    this.#pool.close();
+    this.#keeper.close(() => {
+      this.#space.close(() => {
+        // After a clean stop all data is on disk. After a failure nothing may be synced any more.
+        this.#file.close(() => done?.());
+      });
+    });
+  }
+
+  #die(error: DiskError): void {
+    if (this.#isDead) return;
+    this.#isDead = true;
+    this.#queue.length = 0;
+    this.#space.stop();
+    this.#markTimer?.cancel();
+    this.#deps.log.error({ code: error.code, error: error.message }, 'writing the log failed');
+    this.#deps.onFatal(error);
+    if (this.#closing !== null) this.#closeFiles();
+  }
 }
 
-function start(
-  options: Required<WalOptions>,
-  deps: WalDeps,
-  files: RecoveredFiles,
-  done: OpenDone,
-): void {
-  const { image, segmentId, end, nextSequence, hasSpare, hasReserve, needsMark } = files;
-  const { base, hardState, index } = image;
-  assert(base !== null, 'recovery lets no log without a base pass');
-  openSegment(deps.disk, options.directory, segmentId, (error, file) => {
-    if (file === null) return done(error, null);
-    const manifest = files.manifest ?? firstManifest(base);
-    const place = { file, segmentId, end, nextSequence, hasSpare, hasReserve };
-    const from = { index, manifest, hardState, needsMark, ...place };
-    const store = new RunningWal(options, deps, from);
-    const { lastIndex } = index;
-    const opened = (tail: readonly Entry[]): OpenedWal => {
-      const { termRuns, configurations } = image;
-      const { tornBytes } = files;
-      const { origin } = manifest;
-      const said = { hardState, origin, base, termRuns, configurations, lastIndex };
-      return { store, recovered: { ...said, tail, tornBytes } };
-    };
-    const first = Math.max(base.index + 1, index.tailStart(options.tailBytesMax));
-    if (first > lastIndex) return done(null, opened([]));
-    store.read(first, lastIndex, Number.POSITIVE_INFINITY, (readError, tail) => {
-      if (readError !== null) store.close(() => done(readError, null));
-      else done(null, opened(tail));
-    });
-  });
-}
+/**
+ * Sums up the duration of writes, including the write in flight so far. Only one is in flight at a
+ * time, so the sum never grows faster than the clock.
+ */
+export class WriteTimer {
+  readonly #clock: Clock;
+  #count = 0;
+  #millis = 0;
+  /** Start of the write in flight; null if there is none. */
+  #begunAt: number | null = null;
 
-function parentOf(directory: string): string {
-  const slash = directory.lastIndexOf('/');
-  if (slash < 0) return '.';
-  return slash === 0 ? '/' : directory.slice(0, slash);
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** A write starts. */
+  begun(): void {
+    this.#count += 1;
+    this.#begunAt = this.#clock.monotonicMillis();
+  }
+
+  /** The write has ended. */
+  ended(): void {
+    this.#millis += this.#inFlightMillis();
+    this.#begunAt = null;
+  }
+
+  /** Number and total duration of the writes. */
+  get times(): WriteTimes {
+    return { count: this.#count, millis: this.#millis + this.#inFlightMillis() };
+  }
+
+  #inFlightMillis(): number {
+    return this.#begunAt === null ? 0 : this.#clock.monotonicMillis() - this.#begunAt;
+  }
 }

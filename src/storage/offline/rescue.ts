@@ -17,7 +17,7 @@ import type { CheckedFolder } from '../disk/checked-file.js';
 import { type Disk, type DiskError, type Done, inSequence } from '../disk/disk.js';
 import { type Identity, saveIdentity } from '../folder/folder-files.js';
 import type { LogStore } from '../log/log-store.js';
-import { createWal, type OpenedWal } from '../log/wal.js';
+import { createWal, type OpenedWal } from '../log/open-wal.js';
 import type { WalDeps } from '../log/wal-options.js';
 
 /** Bytes copied from the old log to the new one at a time. */

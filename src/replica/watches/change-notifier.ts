@@ -5,9 +5,9 @@
 
 import type { Machine } from '../../machine/machine.js';
 import type { ClientWatches, ReplicaApi, WatchListener } from '../api.js';
+import type { LocalReadsDeps } from '../reads/local-reads.js';
+import { StreamChanges } from '../reads/stream-changes.js';
 import { KeyWatches } from './key-watches.js';
-import type { LocalReadsDeps } from './local-reads.js';
-import { StreamChanges } from './stream-changes.js';
 
 /** The notifications of one server. */
 export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {
