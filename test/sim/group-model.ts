@@ -1,7 +1,7 @@
 /**
  * A model of consumer groups, as simple as possible: a group keeps the state of every record for
- * ever, and each command looks at all of them. A record is held for as long as the lease of its last
- * delivery exists, so the end of a lease needs no step of its own.
+ * ever, and each command looks at all of them. A record is held for as long as the lease of its
+ * last delivery exists, so the end of a lease needs no step of its own.
  */
 
 import type { Consume, GroupName } from '../../src/machine/commands/group-commands.js';

@@ -1,7 +1,7 @@
 /**
  * A consumer of the queue. Its handlers return, throw, crash, hang beyond their time limit, retry,
- * and acknowledge with and without actions. After the end of all faults they return at once, and the
- * consumer stops when its group has nothing left.
+ * and acknowledge with and without actions. After the end of all faults they return at once, and
+ * the consumer stops when its group has nothing left.
  */
 
 import { QuorateError } from '../../src/base/errors.js';
