@@ -94,7 +94,7 @@ node_modules/.package-lock.json: package-lock.json
 	  { echo "Quorate is installed by npm: no 'npm' found on the PATH" >&2; exit 1; }
 	@echo "installing dependencies (npm ci)"
 	@npm ci --ignore-scripts --no-progress --loglevel=error || { \
-	  echo "npm ci failed: once more, for a network may break off" >&2; \
+	  echo "npm ci failed: trying once more" >&2; \
 	  npm ci --ignore-scripts --no-progress --loglevel=error; }
 	@touch $@
 
@@ -105,13 +105,13 @@ dist/.built: node_modules/.package-lock.json tsconfig.json bin/build.js bin/real
 
 install: build ## Install the dependencies and build: all that a server needs
 
-install-dev: ## Install the dependencies, those for development among them
+install-dev: ## Install the dependencies, including those for development
 	$(call prepare,node_modules/.package-lock.json)
 
 build: ## Compile src to dist, if anything changed
 	$(call prepare,dist/.built)
 
-check: check-code test ## Check all, change nothing
+check: check-code test ## Run all checks and tests; this changes no file
 
 check-code: check-types check-pure check-lint check-layers check-dead check-docs
 
@@ -141,7 +141,7 @@ check-types: install-dev
 	@$(TSC) -p docs/examples/tsconfig.json
 
 check-pure: install-dev
-	@echo "purity: the pure ring without Node"
+	@echo "purity: the pure layer compiles without Node"
 	@$(TSC) -p src/tsconfig.pure.json
 
 check-lint: install-dev
@@ -157,20 +157,20 @@ check-dead: install-dev
 	@$(BIN)/knip
 
 check-docs: install-dev
-	@echo "reference: every public name has its words"
+	@echo "reference: every public name has a comment"
 	@$(BIN)/typedoc --options docs/typedoc.json --emit none --logLevel Warn
 
-docs: install-dev ## Make the reference of the library from its comments: reference/index.html
+docs: install-dev ## Generate the reference of the library from its comments: reference/index.html
 	@$(BIN)/typedoc --options docs/typedoc.json --logLevel Warn
 	@echo "reference/index.html"
 
-fix: install-dev ## Format and mend what the linter can mend: the one target that rewrites files
+fix: install-dev ## Format the code and apply the linter's fixes; no other target changes files
 	@$(BIN)/biome check --write
 
 test: build ## Run the tests; ONLY=raft or ONLY=raft/quorum runs some; SOAK=1 COVERAGE=1
 	@$(NODE_TS) test/run.ts $(call flag,--jobs,$(JOBS)) $(if $(COVERAGE),--coverage) $(call quote_each,$(ONLY))
 
-lab: build ## Machines as namespaces, faults between real servers; SCENARIO=storm SECONDS=600
+lab: build ## Run real servers in network namespaces, with faults; SCENARIO=storm SECONDS=600
 	@exec $(NODE_TS) test/lab/run.ts $(call flag,--scenario,$(SCENARIO)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--without,$(WITHOUT)) $(call flag,--count,$(COUNT))
@@ -178,7 +178,7 @@ lab: build ## Machines as namespaces, faults between real servers; SCENARIO=stor
 # Where nothing can be installed, `make lab` says what is missing and skips.
 lab_tools := ip tc nsenter mount mkfs.ext4 perl
 lab_packages := iproute2 util-linux mount e2fsprogs perl-base
-lab-deps: ## Install what the lab needs beside Node, where apt-get has it: iproute2, e2fsprogs, …
+lab-deps: ## Install the tools of the lab with apt-get: iproute2, e2fsprogs, …
 	@lacking=; for tool in $(lab_tools); do command -v $$tool >/dev/null || lacking="$$lacking $$tool"; done; \
 	if [ -z "$$lacking" ]; then echo "the lab has all it needs"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
@@ -186,7 +186,7 @@ lab-deps: ## Install what the lab needs beside Node, where apt-get has it: iprou
 	    { apt-get update -q >/dev/null && apt-get install -y -q $(lab_packages) >/dev/null; }; \
 	else echo "the lab needs$$lacking: install $(lab_packages), or what has them" >&2; fi
 
-sim: install-dev ## Run false worlds; SEED COUNT SERVERS SECONDS WITHOUT choose, e.g. COUNT=2000
+sim: install-dev ## Run simulated clusters; SEED COUNT SERVERS SECONDS WITHOUT choose, e.g. COUNT=2000
 	@exec $(NODE_TS) test/sim/run.ts $(call flag,--jobs,$(JOBS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--count,$(COUNT)) $(call flag,--servers,$(SERVERS)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--without,$(WITHOUT))
@@ -197,7 +197,7 @@ mutants: install-dev ## Break each rule on purpose; every mutant must be killed 
 sim-mutants: install-dev ## Which mutants the simulator alone finds; ONLY=half,joint COUNT=300
 	@exec $(NODE_TS) test/mutants/run.ts $(call flag,--jobs,$(JOBS)) --sim $(or $(COUNT),100) $(call quote_each,$(subst $(comma), ,$(ONLY)))
 
-model: install-dev ## Explore all small worlds of the core; STATES=n SECONDS=n bound each
+model: install-dev ## Model-check the Raft core; STATES=n SECONDS=n limit each run
 	@STATES=$(STATES) SECONDS=$(SECONDS) exec $(NODE_TS) --import ./test/model/register.ts test/model/run.ts
 
 run-server: build ## Start one server; PEERS=HOST:PORT,… joins the cluster they are in
@@ -212,7 +212,7 @@ kill-leader: build ## Kill (-9) the leader of the cluster that `make cluster` st
 failover-test: build ## Three servers: kill the leader, show who takes over and how fast
 	@exec $(NODE_TS) test/demo/failover-test.ts
 
-stale-read-demo: build ## What a leader answers that was paused, by the consistency of the read
+stale-read-demo: build ## Show what a paused leader answers to stale and to linearizable reads
 	@exec $(NODE_TS) test/demo/stale-read-demo.ts
 
 recording: build ## Record the commands of the README's start: docs/recording.svg
@@ -235,7 +235,7 @@ bench-profile: build ## Where the CPU time of an operation goes; OPERATION=get O
 	@exec $(NODE_TS) test/bench/profile.ts
 
 # Where one cannot be installed, `make bench-compare` says so and measures the rest.
-bench-deps: ## Install the peers of bench-compare where apt-get has them: etcd, ZooKeeper, a JRE
+bench-deps: ## Install etcd, ZooKeeper and a JRE for bench-compare, with apt-get
 	@if command -v etcd >/dev/null && command -v java >/dev/null && \
 	  [ -e /usr/share/java/zookeeper.jar ]; then echo "bench-compare has all it needs"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
@@ -243,14 +243,14 @@ bench-deps: ## Install the peers of bench-compare where apt-get has them: etcd, 
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install etcd, ZooKeeper and a Java runtime: bench-compare starts its own" >&2; fi
 
-etcd-deps: ## Install etcd, with which tests compare answers, where apt-get has it
+etcd-deps: ## Install etcd with apt-get; tests compare their answers with it
 	@if command -v etcd >/dev/null; then echo "etcd is installed"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
 	  set -- install -y -q --no-install-recommends etcd-server; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install etcd, or its tests are skipped" >&2; fi
 
-check-kubernetes: install-dev ## Let a Kubernetes API judge the manifests, where one is installed
+check-kubernetes: install-dev ## Validate the manifests with a Kubernetes API, if one is installed
 	@$(NODE_TS) test/deploy/kubernetes.ts
 
 deb: build ## Build a Debian package: dist/quorate_VERSION_all.deb

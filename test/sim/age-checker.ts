@@ -6,7 +6,7 @@
 import type { ApplyMeta, Command } from '../../src/machine/commands/commands.js';
 import type { Index } from '../../src/raft/types.js';
 import type { MachineModel } from './machine-model.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { Moment } from './moments.js';
 import { demand } from './violation.js';
 
@@ -17,7 +17,7 @@ const lateMillisAllowed = 3000;
 /** Checks the ages of records against true time. */
 export class AgeChecker {
   readonly #model: MachineModel;
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   readonly #nowMillis: () => number;
   /** When the records of an entry were appended. */
   readonly #appended = new Map<Index, Moment>();
@@ -25,7 +25,7 @@ export class AgeChecker {
   readonly #limited = new Map<string, number>();
   #electedAt = 0;
 
-  constructor(model: MachineModel, marks: TimeIndex, nowMillis: () => number) {
+  constructor(model: MachineModel, marks: Marks, nowMillis: () => number) {
     this.#model = model;
     this.#marks = marks;
     this.#nowMillis = nowMillis;

@@ -8,12 +8,12 @@ import * as assert from 'uvu/assert';
 import type { ApplyMeta } from '../../src/machine/commands/commands.js';
 import type { Configuration, Entry, LogBase } from '../../src/raft/types.js';
 import type { RecoveredLog } from '../../src/storage/log/log-store.js';
-import { ClientValidate } from './client-judge.js';
+import { ClientChecker } from './client-judge.js';
 import { CommitChecker } from './commit-checker.js';
 import { ConfigurationChecker } from './configuration-checker.js';
 import { LogChecker } from './log-checker.js';
 import { MachineModel } from './machine-model.js';
-import { TimeIndex } from './marks.js';
+import { Marks } from './marks.js';
 import { RecoveryChecker } from './recovery-checker.js';
 import { type Persist, Shadow } from './shadow.js';
 import { Violation } from './violation.js';
@@ -50,7 +50,7 @@ function persist(entries: readonly Entry[], truncateFrom: number | null = null):
 
 /** Three members of one cluster, with all checkers. */
 class Table {
-  readonly marks = new TimeIndex();
+  readonly marks = new Marks();
   readonly shadows = new Map([1, 2, 3].map((id) => [id, new Shadow(id, `s${id}`, base)]));
   readonly commits = new CommitChecker(this.shadows);
   readonly log = new LogChecker(this.commits, this.marks);
@@ -288,7 +288,7 @@ test('a late append of an earlier leader may cut what a later one has committed'
 
 const metaOf = (index: number): ApplyMeta => ({ index, term: 1, timeMillis: 0 });
 
-function reported(): { model: MachineModel; validate: ClientValidate } {
+function reported(): { model: MachineModel; validate: ClientChecker } {
   const model = new MachineModel();
   const bytes = (text: string): Uint8Array => Buffer.from(text);
   const put = (value: string) =>
@@ -308,7 +308,7 @@ function reported(): { model: MachineModel; validate: ClientValidate } {
     stream: 's',
     records: [bytes('c1-3-x')],
   });
-  return { model, validate: new ClientValidate(model, new TimeIndex()) };
+  return { model, validate: new ClientChecker(model, new Marks()) };
 }
 
 const old = {

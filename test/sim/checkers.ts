@@ -22,7 +22,7 @@ import { LeaseChecker, type LeaseCheckerDeps } from './lease-checker.js';
 import { LogChecker } from './log-checker.js';
 import { MachineChecker } from './machine-checker.js';
 import { MachineModel } from './machine-model.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import { Moments } from './moments.js';
 import { QueueChecker } from './queue-checker.js';
 import { RecoveryChecker } from './recovery-checker.js';
@@ -58,7 +58,7 @@ export class Checkers implements Watcher {
   readonly #queues: QueueChecker;
   readonly #votes: VoteChecker;
   readonly #recovery: RecoveryChecker;
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   readonly #trace: Trace;
   readonly #current: () => Shadow | null;
   /** Configurations in the logs, by index. */
@@ -69,7 +69,7 @@ export class Checkers implements Watcher {
   constructor(
     base: LogBase,
     deps: Omit<LeaseCheckerDeps, 'model'> & {
-      readonly marks: TimeIndex;
+      readonly marks: Marks;
       readonly trace: Trace;
       readonly votes: VoteChecker;
       /** The clocks of the servers. */

@@ -21,7 +21,7 @@ import type { StreamRecord } from '../../src/wire/client/client-messages.js';
 import { type KeyModel, modelResult } from '../machine/key-model.js';
 import { lockedStream } from './lock-work.js';
 import { type KeyState, type MachineModel, textOf } from './machine-model.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import { deadPrefix } from './queue-judge.js';
 import type { ModelRecord } from './stream-model.js';
 import { demand } from './violation.js';
@@ -51,9 +51,9 @@ interface Answer {
 }
 
 /** Checks the answers to all clients of a world. */
-export class ClientValidate {
+export class ClientChecker {
   readonly #model: MachineModel;
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   /** Texts of definitely refused writes. They must never be stored. */
   readonly #refused = new Set<string>();
   /** Texts of writes with unknown outcome. */
@@ -61,7 +61,7 @@ export class ClientValidate {
   /** Number of checked answers. It shows whether the clients of a world did anything. */
   done = 0;
 
-  constructor(model: MachineModel, marks: TimeIndex) {
+  constructor(model: MachineModel, marks: Marks) {
     this.#model = model;
     this.#marks = marks;
   }

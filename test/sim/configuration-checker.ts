@@ -6,18 +6,18 @@
 
 import type { Configuration, Entry, Index, MemberId } from '../../src/raft/types.js';
 import { moreThanHalf } from './majorities.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { Shadow } from './shadow.js';
 import { demand } from './violation.js';
 
 /** Checks configuration entries. */
 export class ConfigurationChecker {
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   #newest: Configuration | null = null;
   #newestIndex: Index = 0;
   changes = 0;
 
-  constructor(marks: TimeIndex) {
+  constructor(marks: Marks) {
     this.#marks = marks;
   }
 

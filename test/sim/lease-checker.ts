@@ -7,7 +7,7 @@
 
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { LeaseModel } from './lease-model.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { Moment } from './moments.js';
 import { demand } from './violation.js';
 
@@ -20,7 +20,7 @@ const sameMillis = 1;
 /** Dependencies of the checker. */
 export interface LeaseCheckerDeps {
   readonly model: LeaseModel;
-  readonly marks: TimeIndex;
+  readonly marks: Marks;
   readonly nowMillis: () => number;
   /** How long any client still considers a lease valid, milliseconds; 0: none does. */
   readonly believedMillis: (lease: number) => number;

@@ -7,8 +7,8 @@
 import type { Rng } from '../../src/base/rng.js';
 import type { Lock } from '../../src/client/calls/lock-calls.js';
 import type { Client } from '../../src/client/client.js';
-import type { ClientValidate } from './client-judge.js';
-import type { TimeIndex } from './marks.js';
+import type { ClientChecker } from './client-judge.js';
+import type { Marks } from './marks.js';
 import type { OpenCalls } from './open-calls.js';
 
 /** The stream that is written under the lock. */
@@ -18,8 +18,8 @@ export const lockedStream = 'locked';
 export interface LockWorkParts {
   readonly client: Client;
   readonly calls: OpenCalls;
-  readonly validate: ClientValidate;
-  readonly marks: TimeIndex;
+  readonly validate: ClientChecker;
+  readonly marks: Marks;
   /** Returns unique texts. */
   readonly texts: (count: number) => string[];
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Index, MemberId, Term } from '../../src/raft/types.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { Persist, Shadow } from './shadow.js';
 import { demand } from './violation.js';
 
@@ -18,13 +18,13 @@ export interface CommittedPrefixes {
 /** Checks elections, appends and truncations. */
 export class LogChecker {
   readonly #committed: CommittedPrefixes;
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   readonly #leaders = new Map<Term, MemberId>();
   /** Hashes of the prefixes on any disk, by index and term. */
   readonly #prefixes = new Map<number, number>();
   elections = 0;
 
-  constructor(committed: CommittedPrefixes, marks: TimeIndex) {
+  constructor(committed: CommittedPrefixes, marks: Marks) {
     this.#committed = committed;
     this.#marks = marks;
   }

@@ -10,7 +10,7 @@ import type { Index } from '../../src/raft/types.js';
 import { stateHash } from '../machine/state-hash.js';
 import type { CommittedPrefixes } from './log-checker.js';
 import { type MachineModel, replyWord } from './machine-model.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { Shadow } from './shadow.js';
 import { demand } from './violation.js';
 
@@ -21,7 +21,7 @@ const hashEvery = 512;
 export class MachineChecker {
   readonly #model: MachineModel;
   readonly #committed: CommittedPrefixes;
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   readonly #validate: (meta: ApplyMeta, command: Command) => void;
   readonly #versions: MachineVersions;
   /** The model's reply for each index; null: no command. */
@@ -39,7 +39,7 @@ export class MachineChecker {
       readonly validate: (meta: ApplyMeta, command: Command) => void;
       readonly model: MachineModel;
       readonly committed: CommittedPrefixes;
-      readonly marks: TimeIndex;
+      readonly marks: Marks;
       readonly versions: MachineVersions;
     },
   ) {

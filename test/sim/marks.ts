@@ -117,7 +117,7 @@ export function areMarksDue(count: number, { servers, without }: BatchOptions): 
 }
 
 /** Counts marks of one run or many. */
-export class TimeIndex {
+export class Marks {
   readonly #counts = new Map<Mark, number>();
 
   hit(mark: Mark): void {

@@ -3,14 +3,14 @@
  */
 
 import type { Client } from '../../src/client/client.js';
-import type { ClientValidate } from './client-judge.js';
-import type { TimeIndex } from './marks.js';
+import type { ClientChecker } from './client-judge.js';
+import type { Marks } from './marks.js';
 
 /** Dependencies of the follow. */
 export interface PlainFollowParts {
   readonly client: Client;
-  readonly validate: ClientValidate;
-  readonly marks: TimeIndex;
+  readonly validate: ClientChecker;
+  readonly marks: Marks;
   readonly check: (work: () => void) => void;
 }
 

@@ -7,20 +7,20 @@
 import type { ApplyMeta, Command } from '../../src/machine/commands/commands.js';
 import type { Index } from '../../src/raft/types.js';
 import { type MachineModel, textOf } from './machine-model.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { Moment } from './moments.js';
 import { demand } from './violation.js';
 
 /** Checks delays and idempotency keys against true time. */
 export class QueueChecker {
   readonly #model: MachineModel;
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   /** When each entry was appended, by the fastest clock. */
   readonly #fastMillis: number[] = [];
   /** The entry that last used each idempotency key. */
   readonly #used = new Map<string, { readonly index: Index; readonly ttlMillis: number }>();
 
-  constructor(model: MachineModel, marks: TimeIndex) {
+  constructor(model: MachineModel, marks: Marks) {
     this.#model = model;
     this.#marks = marks;
   }

@@ -5,16 +5,16 @@
 
 import type { RecoveredLog } from '../../src/storage/log/log-store.js';
 import type { CommittedPrefixes } from './log-checker.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import { type PrefixLog, prefixHash, type Shadow } from './shadow.js';
 import { demand } from './violation.js';
 
 /** Checks the result of opening a log, and updates the shadow to it. */
 export class RecoveryChecker {
-  readonly #marks: TimeIndex;
+  readonly #marks: Marks;
   readonly #committed: CommittedPrefixes;
 
-  constructor(marks: TimeIndex, committed: CommittedPrefixes) {
+  constructor(marks: Marks, committed: CommittedPrefixes) {
     this.#marks = marks;
     this.#committed = committed;
   }

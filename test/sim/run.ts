@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { BadWord, runTool } from '../bad-word.js';
 import { runBatch, type SeedRuns, WorkerLost, work, workerWord } from './batch.js';
 import { corpus, type SeedList } from './corpus.js';
-import { areMarksDue, type Mark, markNames, TimeIndex } from './marks.js';
+import { areMarksDue, type Mark, Marks, markNames } from './marks.js';
 import { type BatchOptions, replayCommand } from './replay.js';
 import { shrink } from './shrink.js';
 import { type FaultClass, faultClasses } from './swarm.js';
@@ -18,7 +18,7 @@ import type { RunResult } from './world.js';
 
 /** Sums over a batch. */
 class Totals {
-  readonly marks = new TimeIndex();
+  readonly marks = new Marks();
   /** Failures with the options of their runs. */
   readonly failures: { readonly failed: RunResult; readonly options: BatchOptions }[] = [];
   runs = 0;

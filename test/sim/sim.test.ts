@@ -11,7 +11,7 @@ import { sample } from '../soak.js';
 import { runBatch } from './batch.js';
 import { drawsOf } from './chances.js';
 import { corpus, type SeedList } from './corpus.js';
-import { markNames, TimeIndex } from './marks.js';
+import { Marks, markNames } from './marks.js';
 import { replayCommand } from './replay.js';
 import { inMacroTask } from './scheduler.js';
 import {
@@ -155,9 +155,12 @@ test('neighbouring seeds give different worlds', async () => {
 
 test(`${seedsWanted} seeds and the corpus: nothing breaks, all comes to rest`, async () => {
   const asked = Array.from({ length: seedsWanted }, (_, i) => 10_001 + i);
-  const lists: readonly SeedList[] = [...sample(newest(corpus()), corpus()), { seeds: asked, without: [] }];
+  const lists: readonly SeedList[] = [
+    ...sample(newest(corpus()), corpus()),
+    { seeds: asked, without: [] },
+  ];
   const count = lists.reduce((sum, { seeds }) => sum + seeds.length, 0);
-  const marks = new TimeIndex();
+  const marks = new Marks();
   let committed = 0;
   let answers = 0;
   const runs = lists.map((list) => ({ ...batch, ...list }));

@@ -10,8 +10,8 @@ import type { Client } from '../../src/client/client.js';
 import type { AppendOptions, ReadResult, StreamChanged } from '../../src/client/types/calls.js';
 import type { StreamState } from '../../src/machine/commands/commands.js';
 import type { StreamRecord } from '../../src/wire/client/client-messages.js';
-import type { ClientValidate } from './client-judge.js';
-import type { TimeIndex } from './marks.js';
+import type { ClientChecker } from './client-judge.js';
+import type { Marks } from './marks.js';
 import type { OpenCalls } from './open-calls.js';
 import type { KindOfRead } from './workload.js';
 
@@ -19,8 +19,8 @@ import type { KindOfRead } from './workload.js';
 export interface StreamWorkParts {
   readonly client: Client;
   readonly calls: OpenCalls;
-  readonly validate: ClientValidate;
-  readonly marks: TimeIndex;
+  readonly validate: ClientChecker;
+  readonly marks: Marks;
   readonly check: (work: () => void) => void;
   /** Returns `count` unique records. */
   readonly texts: (count: number) => string[];

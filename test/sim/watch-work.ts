@@ -12,7 +12,7 @@ import type { Watch, WatchOptions } from '../../src/client/types/key-shapes.js';
 import { keysOf } from '../client/transaction-words.js';
 import type { KeyModel } from '../machine/key-model.js';
 import { KeyWorld } from '../machine/key-world.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { SimProcess } from './sim-process.js';
 import { WatchValidate } from './watch-judge.js';
 
@@ -23,7 +23,7 @@ const watchesMax = 4;
 export interface WatchWorkParts {
   readonly client: Client;
   readonly process: SimProcess;
-  readonly marks: TimeIndex;
+  readonly marks: Marks;
   readonly check: (work: () => void) => void;
   /** The model store with every committed change. */
   readonly store: () => KeyModel;

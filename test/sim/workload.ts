@@ -12,13 +12,13 @@ import { settleOptions } from '../../src/client/options.js';
 import type { CallOptions, Data } from '../../src/client/types/calls.js';
 import type { Index } from '../../src/raft/types.js';
 import { questionOf } from '../client/transaction-words.js';
-import type { ClientValidate, Since } from './client-judge.js';
+import type { ClientChecker, Since } from './client-judge.js';
 import { type Asked, gotReply, type History } from './history.js';
 import type { KeyReply } from './key-history.js';
 import { KeyWork } from './key-work.js';
 import { LeaseWork } from './lease-work.js';
 import { textOf } from './machine-model.js';
-import type { TimeIndex } from './marks.js';
+import type { Marks } from './marks.js';
 import type { Network } from './network.js';
 import { type Failed, OpenCalls } from './open-calls.js';
 import { followPlainly } from './plain-follow.js';
@@ -47,8 +47,8 @@ export interface WorkloadDeps {
   /** Random stream for its leases. */
   readonly leaseRng: Rng;
   readonly watchRng: Rng;
-  readonly validate: ClientValidate;
-  readonly marks: TimeIndex;
+  readonly validate: ClientChecker;
+  readonly marks: Marks;
   readonly trace: Trace;
   readonly history: History;
   readonly targets: readonly string[];

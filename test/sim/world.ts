@@ -11,7 +11,7 @@ import { BootstrapChecker } from './bootstrap-checker.js';
 import { BootstrapStrikes } from './bootstrap-faults.js';
 import { type Chances, chancesOf, drawsOf } from './chances.js';
 import { Checkers } from './checkers.js';
-import { ClientValidate } from './client-judge.js';
+import { ClientChecker } from './client-judge.js';
 import { Departures } from './departures.js';
 import { Director } from './director.js';
 import { Hands } from './hands.js';
@@ -19,7 +19,7 @@ import { History } from './history.js';
 import { watch } from './hooks.js';
 import { LinkFaults } from './link-faults.js';
 import { LostDisks } from './lost-disks.js';
-import { type Mark, TimeIndex } from './marks.js';
+import { type Mark, Marks } from './marks.js';
 import { Nemesis } from './nemesis.js';
 import { Network } from './network.js';
 import { QueueWork } from './queue-work.js';
@@ -76,7 +76,7 @@ export interface RunResult {
   /** Time from the end of all faults to the first acknowledged write, milliseconds. */
   readonly writtenAfterMillis: number;
   readonly faults: readonly FaultClass[];
-  readonly marks: ReturnType<TimeIndex['entries']>;
+  readonly marks: ReturnType<Marks['entries']>;
   readonly trace: readonly string[];
 }
 
@@ -85,7 +85,7 @@ export class World {
   readonly swarm: Swarm;
   readonly scheduler = new Scheduler();
   readonly trace: Trace;
-  readonly marks = new TimeIndex();
+  readonly marks = new Marks();
   /** The clocks of the servers. */
   readonly hands = new Hands(
     () => this.scheduler.nowMillis,
@@ -96,7 +96,7 @@ export class World {
   readonly bootstrap = new BootstrapChecker();
   /** Called when the signature of a host is on its disk. */
   onSigned: ((host: SimHost) => void) | null = null;
-  readonly validate: ClientValidate;
+  readonly validate: ClientChecker;
   readonly history = new History();
   readonly chances: Chances;
   readonly hosts: SimHost[] = [];
@@ -127,7 +127,7 @@ export class World {
       believedMillis: (lease) =>
         Math.max(0, ...this.clients.map((client) => client.believedMillis(lease))),
     });
-    this.validate = new ClientValidate(this.checkers.model, marks);
+    this.validate = new ClientChecker(this.checkers.model, marks);
   }
 
   /** Runs all three parts. */

@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPlace } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
-import type { PrefixPosition, NamedRecord } from '../../wire/client/client-messages.js';
+import type { NamedRecord, PrefixPosition } from '../../wire/client/client-messages.js';
 import type { Outcome, PrefixRead } from '../api.js';
 import type { RecordReader, StreamPlace } from './record-reader.js';
 
