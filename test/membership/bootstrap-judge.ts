@@ -21,7 +21,7 @@ export interface Folder {
 }
 
 /** All that was ever on a disk or said for good. */
-export class BootstrapValidate {
+export class BootstrapChecker {
   /** Records that someone has signed, by id. */
   readonly records = new Map<string, BootstrapRecord>();
   readonly #signers = new Map<string, Set<string>>();

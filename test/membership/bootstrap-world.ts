@@ -14,7 +14,7 @@ import type {
   BootstrapInput,
   BootstrapOutput,
 } from '../../src/membership/bootstrap/bootstrap-io.js';
-import { BootstrapValidate, type Folder, hash } from './bootstrap-judge.js';
+import { BootstrapChecker, type Folder, hash } from './bootstrap-judge.js';
 
 /** Signatures that only tests believe in. */
 export function falseSigner(self: string): Signer {
@@ -105,7 +105,7 @@ export class BootstrapWorld {
   readonly #cut = new Set<string>();
   readonly #events: Event[] = [];
   #order = 0;
-  readonly validate = new BootstrapValidate();
+  readonly validate = new BootstrapChecker();
 
   constructor(count: number, expect: number, seed: number) {
     this.#rng = new Rng(seed);

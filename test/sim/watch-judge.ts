@@ -15,7 +15,7 @@ import { demand } from './violation.js';
 export type Watched = Omit<WatchRequest, 'credit'>;
 
 /** Checks the events of one watch. */
-export class WatchValidate {
+export class WatchChecker {
   readonly #store: KeyModel;
   readonly #request: Watched;
   readonly #from: string;

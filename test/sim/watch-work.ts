@@ -14,7 +14,7 @@ import type { KeyModel } from '../machine/key-model.js';
 import { KeyWorld } from '../machine/key-world.js';
 import type { Marks } from './marks.js';
 import type { SimProcess } from './sim-process.js';
-import { WatchValidate } from './watch-judge.js';
+import { WatchChecker } from './watch-judge.js';
 
 /** Maximum number of watches of one client. */
 const watchesMax = 4;
@@ -35,7 +35,7 @@ export class WatchWork {
   readonly #rng: Rng;
   readonly #parts: WatchWorkParts;
   readonly #world: KeyWorld;
-  readonly #open = new Map<Watch, WatchValidate>();
+  readonly #open = new Map<Watch, WatchChecker>();
   #isResting = false;
 
   constructor(isOn: boolean, rng: Rng, parts: WatchWorkParts) {
@@ -91,7 +91,7 @@ export class WatchWork {
   #begin(what: WatchOptions): void {
     const { client, store } = this.#parts;
     const watch = client.watch(what);
-    const validate = new WatchValidate(
+    const validate = new WatchChecker(
       store(),
       watchRequest(takes.watch.options(what)),
       store().revision,
@@ -102,7 +102,7 @@ export class WatchWork {
 
   #read(
     watch: Watch,
-    validate: WatchValidate,
+    validate: WatchChecker,
     seen: { readonly what: WatchOptions; address: string },
   ): void {
     const { client, process, marks, check } = this.#parts;

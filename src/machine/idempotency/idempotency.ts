@@ -1,7 +1,7 @@
 /**
  * Idempotency keys: a write with such a key is applied once, even if another client or a restarted
- * program repeats it. The repeat gets the reply of the first write. A write that changed nothing
- * does not use up its key.
+ * program repeats it. The repeat gets the reply of the first write. A write that is refused, or a
+ * transaction that only reads, does not use up its key.
  *
  * Invariant: a key is kept for its whole duration. If memory is short, new writes are refused; no
  * key is dropped early.
