@@ -125,7 +125,7 @@ check-package: build ## Install the package on other versions of Node, and the l
 	code=$$?; rm -rf "$$folder"; exit $$code
 
 soak: ## Run the long suites as a whole, for hours: tests, lab, worlds, mutants, Node versions, …
-	@SOAK=1 $(MAKE) test
+	@SOAK=1 $(MAKE) test JOBS=$(or $(JOBS),2)
 	@$(MAKE) sim COUNT=5000
 	@$(MAKE) mutants
 	@COUNT=100000 $(NODE_TS) test/etcd/reference.test.ts

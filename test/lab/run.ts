@@ -51,7 +51,8 @@ function sizesOf(text: string): readonly number[] {
 
 /** Runs the tests of the lab, also those that `make test` leaves to the soak. */
 function runTests(filter: string): number {
-  const words = ['--import', 'tsx', runner, filter];
+  // Two at a time, because each one runs up to six servers under load.
+  const words = ['--import', 'tsx', runner, '--jobs', '2', filter];
   const env = { ...process.env, SOAK: '1' };
   const { status } = spawnSync(process.execPath, words, { stdio: 'inherit', env });
   return status ?? 1;

@@ -140,7 +140,10 @@ test('neighbouring seeds give different worlds', async () => {
 
 test(`${seedsWanted} seeds and the corpus: nothing breaks, all comes to rest`, async () => {
   const asked = Array.from({ length: seedsWanted }, (_, i) => 10_001 + i);
-  const lists: readonly SeedList[] = [...sample(newest(corpus()), corpus()), { seeds: asked, without: [] }];
+  const lists: readonly SeedList[] = [
+    ...sample(newest(corpus()), corpus()),
+    { seeds: asked, without: [] },
+  ];
   const count = lists.reduce((sum, { seeds }) => sum + seeds.length, 0);
   const marks = new TimeIndex();
   let committed = 0;
