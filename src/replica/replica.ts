@@ -9,8 +9,8 @@
 
 import type { Clock } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
-import { mayRejoin } from '../base/eviction.js';
 import type { Log } from '../base/log.js';
+import { mayRejoin } from '../base/may-rejoin.js';
 import type { Rng } from '../base/rng.js';
 import type { Usage, UsageSource } from '../base/usage.js';
 import type { Configuration, Index, MemberId, Membership, Term } from '../raft/types.js';

@@ -93,7 +93,10 @@ test('a record whose command fails is delivered again, and then given up', async
     [1, 2, 7],
     [2, 1, 0],
   ]);
-  assert.match(errors, 'quorate: record 1 failed (delivery 2): the command exited with code 7\n');
+  assert.match(
+    errors,
+    'quorate: record 1 failed (delivery 2): the command exited with code 7; it goes',
+  );
 });
 
 test('a command that takes too long gets SIGTERM, and then SIGKILL', async () => {
@@ -137,7 +140,7 @@ test('a command that does not exist ends the worker after one record', async () 
 
 test('groups have their own positions, and can be listed and deleted', async () => {
   const stage = await withJobs('one', 'two', 'three');
-  assert.equal(await stage.line('group ls jobs'), ['no groups']);
+  assert.equal(await stage.line('group ls jobs'), ['no groups: the first worker creates one']);
   await workOn(stage, '--group mail --from 2 --limit 1', 'true');
   await workOn(stage, '--limit 1 --delete-acknowledged', 'true');
   assert.is((await stage.client.tail({ stream: 'jobs' })).firstSeq, 2);

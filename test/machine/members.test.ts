@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { evictionReason } from '../../src/base/eviction.js';
+import { evictionReason } from '../../src/base/may-rejoin.js';
 import { historyRowsMax } from '../../src/machine/cluster/members.js';
 import { Bench, configurationOf } from './fixtures.js';
 import { stateHash } from './state-hash.js';

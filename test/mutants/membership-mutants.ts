@@ -153,7 +153,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'any-word-lets-back',
     traps: [],
-    file: 'src/base/eviction.ts',
+    file: 'src/base/may-rejoin.ts',
     from: '  return reason.endsWith(mark);\n',
     to: '  return reason.includes(mark);\n',
     killer: { file: 'machine/members.test.ts', test: 'who may come back by itself' },

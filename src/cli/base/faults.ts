@@ -81,7 +81,10 @@ export function describeFault(error: unknown): string {
 
 /** Advice for messages that are more specific than their code; null: the message needs none. */
 const clearer: readonly (readonly [RegExp, string | null])[] = [
-  [/--secret-file|one reply: |--stale|see "quorate members"/, null],
+  [
+    /--secret-file|not a whole number$|the sum is not|one reply: |--stale|see "quorate members"/,
+    null,
+  ],
   [/voters reachable: no writes until/, 'run quorate members for their addresses'],
   [/an election is in progress/, 'repeat the command'],
   [/: no answer within \d+ ms\)$/, 'check that server, or use others with -t'],

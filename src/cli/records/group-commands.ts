@@ -28,8 +28,9 @@ export interface WorkFlags {
   readonly deleteAcknowledged?: true;
 }
 
-/** The default of the client library. */
+/** The defaults of the client library. */
 const ttlMillisDefault = 10_000;
+const deliveriesDefault = 5;
 
 /** Runs commands until a signal or the limit. @returns the exit code. */
 export async function work(
@@ -100,7 +101,9 @@ function consumeOptions(flags: WorkFlags): ConsumeOptions {
     deleteAcknowledged: flags.deleteAcknowledged,
     onError: (error, { seq, deliveries }) => {
       const why = error instanceof Error ? error.message : String(error);
-      report(`record ${seq} failed (delivery ${deliveries}): ${why}`);
+      const isLast = deliveries === (flags.deliveries ?? deliveriesDefault);
+      const next = isLast ? '; it goes to the dead letters' : '';
+      report(`record ${seq} failed (delivery ${deliveries}): ${why}${next}`);
     },
   };
 }
@@ -135,7 +138,8 @@ export async function listGroups(
     ...[waiting, held, delayed, firstOpenSeq, trimmed].map(String),
   ]);
   if (json) for (const group of groups) printJson(group);
-  else print(rows.length === 0 ? 'no groups' : await table(head, rows));
+  else
+    print(rows.length === 0 ? 'no groups: the first worker creates one' : await table(head, rows));
 }
 
 /** Deletes a group. */

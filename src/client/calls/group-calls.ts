@@ -185,9 +185,10 @@ function settingsOf(read: ReturnType<typeof takes.consume.options>): ConsumerSet
     throw new QuorateError('BAD_REQUEST', message);
   }
   const print = (error: unknown, { seq, deliveries }: Job): void => {
+    const last = deliveries === read.deliveriesMax ? `; it goes to "${deadLetterStream}"` : '';
     // biome-ignore lint/suspicious/noConsole: an error of the program must not get lost
     console.error(
-      `record ${seq} of the stream "${stream}" failed (delivery ${deliveries}):`,
+      `record ${seq} of the stream "${stream}" failed (delivery ${deliveries}${last}):`,
       error,
     );
   };

@@ -5,7 +5,7 @@
  */
 
 import { unreachable } from '../../base/assert.js';
-import { mayRejoin } from '../../base/eviction.js';
+import { mayRejoin } from '../../base/may-rejoin.js';
 import type {
   Configuration,
   ConfigurationAt,

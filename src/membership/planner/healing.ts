@@ -11,7 +11,7 @@
  * Source: design of membership, "Failing and healing"; trap 50 (the shrink chain).
  */
 
-import { evictionReason } from '../../base/eviction.js';
+import { evictionReason } from '../../base/may-rejoin.js';
 import type { MemberChange, MemberId } from '../../raft/types.js';
 import {
   deadForMillis,
