@@ -4,6 +4,7 @@
  * also when they were killed at once.
  */
 
+// runs alone: four servers copy 144 MB each
 // time limit: 240 s
 
 import { test } from 'uvu';
