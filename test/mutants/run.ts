@@ -1,6 +1,6 @@
 /**
  * Runs every mutant against its killer, two at a time, and prints which were killed, which survived
- * and which are stale. First each killer's file runs without a mutant: a test that fails anyway
+ * and which are stale. First the killers run without a mutant: a test that fails anyway
  * kills nothing. Exit code 1 when any mutant is not killed.
  *
  * Usage: node --import tsx test/mutants/run.ts [--jobs N] [--sim COUNT] [NAME-PART …]
@@ -34,7 +34,8 @@ interface Run {
 }
 
 function runFile(file: string, mutant: Mutant | null): Promise<Run> {
-  const preloads = mutant === null ? [] : ['--import', './test/mutants/register.ts'];
+  const preloads = ['--import', './test/mutants/killers-only.ts'];
+  if (mutant !== null) preloads.push('--import', './test/mutants/register.ts');
   const { FORCE_COLOR: _, ...env } = process.env;
   const child = spawn(process.execPath, ['--import', 'tsx', ...preloads, `test/${file}`], {
     env: { ...env, NO_COLOR: '1', ...(mutant !== null && { MUTANT: mutant.name }) },

@@ -7,7 +7,7 @@
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import ts from 'typescript';
+import { transform } from 'esbuild';
 import { patched, type SourcePatch } from './source-patch.js';
 
 interface LoadContext {
@@ -38,12 +38,11 @@ export async function load(
   if (mine.length === 0 || !plain.startsWith('file:')) return nextLoad(url, context);
   const path = fileURLToPath(plain);
   const text = mine.reduce((source, patch) => patched(source, patch), readFileSync(path, 'utf8'));
-  const compilerOptions = {
-    target: ts.ScriptTarget.ES2022,
-    module: ts.ModuleKind.ESNext,
-    verbatimModuleSyntax: true,
-    inlineSourceMap: true,
-  };
-  const { outputText } = ts.transpileModule(text, { compilerOptions, fileName: path });
-  return { format: 'module', source: outputText, shortCircuit: true };
+  const { code } = await transform(text, {
+    loader: 'ts',
+    target: `node${process.versions.node}`,
+    sourcefile: path,
+    sourcemap: 'inline',
+  });
+  return { format: 'module', source: code, shortCircuit: true };
 }
