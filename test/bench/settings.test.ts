@@ -57,7 +57,7 @@ const rows: readonly Row[] = [
     'bench.ts',
     { ONLY: 'append' },
     2,
-    "ONLY takes appends, reads, failover, storage, keys: not 'append'",
+    "ONLY takes appends, reads, failover, queue, storage, keys: not 'append'",
   ],
   [
     'bench.ts',
