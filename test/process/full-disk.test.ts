@@ -79,7 +79,9 @@ test('the only voter refuses writes while its disk is full, and takes them again
     assert.match(status.self.alarm ?? '', /^the disk is full \(ENOSPC\)/);
     const { out } = await quorate(['status', '-t', server.address]);
     assert.match(out, /^ALARM {8}the disk is full/m);
-    const found = await client.read({ from: 1, limit: 1, consistency: 'linearizable' });
+    // By another client: the reads of the first one wait for its write, which is still in doubt.
+    const reader = await servers.client();
+    const found = await reader.read({ from: 1, limit: 1, consistency: 'linearizable' });
     assert.is(found.records.length, 1);
     // The one that was not confirmed may be there, as the client said.
     const kept = (await recordsAt(server.address)).length;
