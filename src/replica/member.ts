@@ -101,6 +101,8 @@ export interface MemberDeps {
 /** Receives the events of a member. */
 export interface MemberListener {
   roleChanged(role: Role, term: Term, leader: MemberId): void;
+  /** A command was applied, and nobody has its reply yet. */
+  commandApplied(reply: Reply, entry: Entry): void;
   /** A slice of entries was applied. */
   applied(index: Index): void;
   configurationApplied(index: Index, configuration: Configuration): void;
@@ -450,6 +452,7 @@ export class Member {
     const { clock, listener } = this.#deps;
     const applied: AppliedListener = {
       applied: (entry: Entry, reply: Reply | null) => {
+        if (reply !== null) listener.commandApplied(reply, entry);
         this.requests.applied(entry, reply);
         this.leaseManager.applied(entry, reply);
         this.snapshots.snapshotter.applied(entry);

@@ -397,6 +397,7 @@ export class Replica implements ReplicaApi, UsageSource {
         this.#leaders.changed(leader === noMember ? null : name);
         log.debug({ role, term, leader: name }, 'role changed');
       },
+      commandApplied: (reply, entry) => this.#news.commandApplied(reply, entry),
       applied: (index) => this.#applied(index),
       configurationApplied: (index, configuration) => {
         this.#configured(member(), index, configuration);
@@ -466,6 +467,9 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   readonly whenApplied: ReplicaApi['whenApplied'] = (...words) => this.#reads.whenApplied(...words);
+  readonly whenRevision: ReplicaApi['whenRevision'] = (...words) =>
+    this.#reads.whenRevision(...words);
+  readonly onApplied: ReplicaApi['onApplied'] = (applied) => this.#news.onApplied(applied);
   readonly readRecords: ReplicaApi['readRecords'] = (...words) => this.#reads.readRecords(...words);
   readonly splitAt: ReplicaApi['splitAt'] = (...words) => this.#reads.splitAt(...words);
   readonly tail: ReplicaApi['tail'] = (...words) => this.#reads.tail(...words);

@@ -352,6 +352,10 @@ export class MemoryCluster implements ClientDialer {
           index <= appliedIndex() ? null : { code: 'BEHIND', message };
         this.clock.after(error === null ? 0 : 500, () => answer(error));
       },
+      whenRevision: () => assert.unreachable('the native front does not ask for revisions'),
+      onApplied: () => {
+        throw new Error('the native front does not listen to commands');
+      },
       readRecords: (stream, range, _consistency, answer) =>
         later((outcome) => {
           if (outcome.ok) this.#reader.read(stream, range, answer);

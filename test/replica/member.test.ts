@@ -174,6 +174,7 @@ class Stage {
       },
       listener: {
         roleChanged: () => {},
+        commandApplied: () => {},
         applied: () => {},
         configurationApplied: () => {},
         campaigned: () => {},

@@ -27,9 +27,12 @@ test('place, term and revision are known, and a stale read is answered at once',
     const written: CommandOutcome[] = [];
     const key = Uint8Array.of(97);
     const put = { op: 'put', tag: null, key, value: key, lease: 0, prevKv: false } as const;
+    const answersBefore: number[] = [];
+    replica.onApplied(({ kind }) => kind === 'put' && answersBefore.push(written.length));
     replica.execute(encodeCommand(put), (outcome) => written.push(outcome));
     world.runTo(world.scheduler.nowMillis + 5000, () => written.length > 0);
     assert.ok(written[0]?.ok);
+    assert.equal(answersBefore, [0], 'the notification comes before the reply');
     assert.is(replica.revision, before + 1);
     const { clusterId, term, self } = replica.status();
     assert.equal(
@@ -39,6 +42,10 @@ test('place, term and revision are known, and a stale read is answered at once',
     const read: Outcome<KeysRead>[] = [];
     replica.readKeys(range('a'), 'stale', (outcome) => read.push(outcome));
     assert.is(read[0]?.ok && read[0].value.revision, before + 1, 'within the call');
+    const codes: (string | undefined)[] = [];
+    for (const ahead of [1, 2]) replica.whenRevision(before + ahead, (e) => codes.push(e?.code));
+    world.runTo(world.scheduler.nowMillis + 5000, () => codes.length === 2);
+    assert.equal(codes, [undefined, 'FUTURE_REVISION']);
   });
 });
 

@@ -42,6 +42,7 @@ export interface LocalReadsDeps {
 
 type Reading =
   | 'whenApplied'
+  | 'whenRevision'
   | 'readRecords'
   | 'splitAt'
   | 'tail'
@@ -64,6 +65,16 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
     const serving = this.#deps.serving();
     if (serving.ok) serving.value.reads.whenApplied(index, answer);
     else answer(serving.error);
+  }
+
+  whenRevision(revision: number, answer: (error: ErrorInfo | null) => void): void {
+    const serving = this.#deps.serving();
+    if (serving.ok && revision <= serving.value.machine.revision) return answer(null);
+    const failed = (outcome: Outcome<never>): void => answer(outcome.ok ? null : outcome.error);
+    this.#behindBarrier('linearizable', failed, ({ machine: { revision: expected } }) => {
+      const message = `revision ${revision} does not exist yet: the newest is ${expected}`;
+      answer(revision <= expected ? null : { code: 'FUTURE_REVISION', message, expected });
+    });
   }
 
   readRecords(

@@ -9,10 +9,13 @@ import type { LocalReadsDeps } from '../reads/local-reads.js';
 import { StreamChanges } from '../reads/stream-changes.js';
 import { KeyWatches } from './key-watches.js';
 
+type CommandListener = Parameters<ReplicaApi['onApplied']>[0];
+
 /** The notifications of one server. */
-export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {
+export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'> {
   readonly streams: StreamChanges;
   readonly #keys: KeyWatches;
+  readonly #commands = new Set<CommandListener>();
   /** Null: this server is in no cluster yet. */
   #machine: Machine | null = null;
 
@@ -31,6 +34,16 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {
   watches(listener: WatchListener): ClientWatches {
     return this.#keys.of(listener);
   }
+
+  onApplied(applied: CommandListener): () => void {
+    this.#commands.add(applied);
+    return () => void this.#commands.delete(applied);
+  }
+
+  /** A command was applied, and nobody has its reply yet. */
+  readonly commandApplied: CommandListener = (reply, entry) => {
+    if (this.#commands.size > 0) for (const applied of this.#commands) applied(reply, entry);
+  };
 
   /** A slice of entries was applied. */
   applied(): void {
