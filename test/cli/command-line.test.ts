@@ -125,6 +125,13 @@ test('wrong usage: exit code 2, one line, nothing on standard output', async () 
   }
 });
 
+test('wrong settings of a server: exit code 2, and one line for each', async () => {
+  const env = { QUORATE_MDNS: 'maybe' };
+  const { code, out, err } = await quorate(['start', '--voters', '4'], { env });
+  assert.equal([code, out], [2, '']);
+  assert.match(err, /^.*QUORATE_MDNS: .*\n.*voters \(4\).*\n$/);
+});
+
 test('no command: the help on standard error, exit code 2', async () => {
   const { code, out, err } = await quorate([]);
   assert.is(code, 2);

@@ -1,7 +1,6 @@
 /**
- * The command line against real servers, as a person or a script uses it: every command, what it
- * prints for people and as JSON, what it says when it cannot, and its exit codes: 0 done,
- * 1 refused, 2 wrong usage, 3 nobody served in time.
+ * The command line against real servers, for what test/cli cannot show in memory: pipes, terminals,
+ * members, and the exit codes: 0 done, 1 refused, 3 nobody served in time.
  */
 
 // time limit: 300 s
@@ -96,55 +95,6 @@ test('append -c - takes 10,000 lines in their order; query lists them by pages',
   );
 });
 
-test('bytes that are no text come back as they went in', async () => {
-  const bytes = Uint8Array.of(0xff, 0x00, 0xfe, 0x0d, 0x1b);
-  await done(['append', '-c', '-', '-s', 'bytes'], { input: bytes });
-  const json = parse(await done(['query', '-s', 'bytes', '--json']));
-  assert.equal(Buffer.from(String(json['dataBase64']), 'base64'), Buffer.from(bytes));
-  assert.not.ok('data' in json);
-  await done(['append', '-s', 'bytes', '-c', 'escape \u001b[31m here']);
-  assert.match(await done(['query', '-s', 'bytes', '--from', '2']), /escape \\u001b\[31m here/);
-});
-
-test('query --follow goes on with what is appended later, and ends at its limit', async () => {
-  await done(['append', '-s', 'followed', '-c', 'first']);
-  const following = done(['query', '-s', 'followed', '--follow', '--limit', '3', '--json']);
-  await done(['append', '-s', 'followed', '-c', 'second']);
-  await done(['append', '-s', 'followed', '-c', 'third']);
-  const listed = (await following).trimEnd().split('\n').map(parse);
-  assert.equal(
-    listed.map(({ data }) => data),
-    ['first', 'second', 'third'],
-  );
-});
-
-test('put, get, delete and list', async () => {
-  assert.match(await done(['put', 'colour/sky', 'blue']), /^revision \d+\n$/);
-  assert.is(await done(['get', 'colour/sky']), 'blue');
-  const first = parse(await done(['get', 'colour/sky', '--json']));
-  const { modRevision } = first;
-  const shape = { key: 'colour/sky', value: 'blue', createRevision: modRevision, modRevision };
-  assert.equal(first, { ...shape, version: 1, lease: 0 });
-  await refused(['put', 'colour/sky', 'x', '--if-revision', '0'], 1, /the key is at revision/);
-  await done(['put', 'colour/sky', 'grey', '--if-revision', String(modRevision)]);
-  await done(['put', 'colour/sea', 'green']);
-  const listed = (await done(['list', 'colour/', '--json'])).trimEnd().split('\n').map(parse);
-  assert.equal(
-    listed.map(({ key, value }) => [key, value]),
-    [
-      ['colour/sea', 'green'],
-      ['colour/sky', 'grey'],
-    ],
-  );
-  assert.match(
-    await done(['list', 'colour/']),
-    /^KEY +VALUE .*\ncolour\/sea +green .*\ncolour\/sky/,
-  );
-  assert.match(await done(['delete', 'colour/sea']), /^deleted, revision \d+\n$/);
-  await refused(['get', 'colour/sea'], 1, /there is no key "colour\/sea"/);
-  await refused(['delete', 'colour/sea'], 1, /there is no key "colour\/sea"/);
-});
-
 test('a value comes out of the command line as it went in', async () => {
   const value = `line1\n\u0000\u001b[31m\n\n${'x'.repeat(300_000)}`;
   await done(['put', 'cert', '-'], { input: value });
@@ -156,13 +106,6 @@ test('a value comes out of the command line as it went in', async () => {
   const isLinux = process.platform === 'linux';
   assert.is(put.status, isLinux ? 0 : 2, String(put.stderr));
   if (isLinux) assert.is(parse(await done(['get', 'latin', '--json']))['valueBase64'], 'Y2Fm6Q==');
-});
-
-test('delete --all deletes every key, and an empty variable does not', async () => {
-  await refused(['delete', '', '--prefix'], 2, /the key is empty: perhaps a variable is not set/);
-  assert.not.match(await done(['range', '--count']), /^0$/m);
-  assert.match(await done(['delete', '--all']), /^deleted \d+ keys?, revision \d+\n$/);
-  assert.is(await done(['range', '--count']), '0\n');
 });
 
 test('status and members, as tables and as JSON, from any server', async () => {
@@ -204,43 +147,6 @@ test('transfer-leader moves the leader, and refuses who cannot lead', async () =
   assert.is((await servers.leader()).name, other.name);
   await refused(['transfer-leader', 'nobody'], 1, /no member is named "nobody"; .*server1/);
   await refused(['members', 'remove', 'nobody'], 1, /no member is named "nobody"; .*server1/);
-});
-
-test('wrong words are one line that says where help is, and exit code 2', async () => {
-  const rows: [string[], RegExp][] = [
-    [['appendd'], /unknown command 'appendd'.*--help/],
-    [['append'], /nothing to append: .*-c -/],
-    [['append', 'a', 'b'], /too many arguments.*append --help/],
-    [['append', '-c', 'x', '-t', 'host:99999'], /-t host:99999: .*port/],
-    [['append', '-c', 'x', '--timeout', 'soon'], /--timeout.*soon.*5s/],
-    [['query', '--from', '0'], /--from.*whole number/],
-    [['query', '--limit', 'x'], /--limit.*whole number/],
-    [['get'], /missing required argument 'key'/],
-    [['put', 'a', 'b', '--if-revision', '-1'], /--if-revision/],
-    [['status', '--colour'], /unknown option '--colour'/],
-    [['inspect'], /missing required argument 'data-dir'/],
-  ];
-  for (const [words, pattern] of rows) await refused(words, 2, pattern);
-});
-
-test('a record over the limit is refused by its line number, those before stay', async () => {
-  const input = `first\n${'x'.repeat(1024 * 1024 + 1)}\n`;
-  const { code, err } = await quorate(['append', '-c', '-', '-s', 'limit'], { input });
-  assert.is(code, 1);
-  assertLines(err, [/line 2 .*1048577 bytes.*at most 1048576/]);
-  assert.match(await done(['query', '-s', 'limit']), /^Log entries \(1 total\):\n.*first\n$/);
-});
-
-test('the shell takes commands from a pipe and goes on after a mistake', async () => {
-  const input = 'write 42\nguess 41\nguess 42\nread\nappend "hello there"\nbogus\nquery\nhelp\n';
-  const lines = (await done(['shell'], { input })).trimEnd().split('\n');
-  assert.match(lines[0] ?? '', /^written, revision \d+$/);
-  assert.equal(lines.slice(1, 4), ['no, the value is different', 'yes, that is the value', '42']);
-  assert.match(lines[4] ?? '', /^\d+$/);
-  assert.is(lines[5], "error: unknown command 'bogus'; see quorate --help");
-  assert.match(lines[6] ?? '', /^Log entries \(\d+ total\):$/);
-  assert.ok(lines.some((line) => line.endsWith('hello there')));
-  assert.ok(lines.some((line) => line.startsWith('  guess <value')));
 });
 
 test('the shell on a terminal completes names and keeps a history', async () => {

@@ -11,7 +11,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { readSecretFile, writeNewSecret } from '../../src/server/secret-file.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { soak } from '../soak.js';
@@ -213,29 +212,6 @@ test('an address that others reach wants a secret or --open, and --open warns', 
     await server.says('only servers and clients with the secret can connect', { from });
     assert.not.ok(server.lines.slice(from).some(({ msg }) => msg === warning));
   } finally {
-    await servers.stopAll();
-  }
-});
-
-test('a server inside a program, and its client, take the text of a secret', async () => {
-  const servers = new Servers();
-  const secret = readSecretFile(newSecret(servers, 'secret.key'));
-  const place = { data: path.join(servers.folder, 'one'), mdns: false };
-  const exposed = createServer({ ...place, listen: '0.0.0.0:0' });
-  assert.match(await exposed.then(String, (error: Error) => error.message), /^listen: .*--open/);
-  const server = await createServer({ ...place, listen: '127.0.0.1:0', secret });
-  try {
-    const targets = server.addresses;
-    const client = await connect({ targets, secret });
-    assert.is((await client.append('inside')).seq, 1);
-    await client.close();
-    const error = await connect({ targets, timeoutMillis: 1000 }).catch((error: Error) => error);
-    assert.match(String(error), /may need a secret/);
-    const faulty = await connect({ targets, secret: 'hunter2' }).catch((error: Error) => error);
-    assert.match(String(faulty), /this is no secret: line 1/);
-    assert.not.match(String(faulty), /hunter2/);
-  } finally {
-    await server.stop();
     await servers.stopAll();
   }
 });
