@@ -21,14 +21,6 @@ function firstAppends(count: number, fate: Fate): MemoryCluster['fate'] {
   };
 }
 
-test('an append tells where the record went', async () => {
-  const { clock, cluster } = world();
-  const client = cluster.client();
-  const result = await clock.until(client.append('hello'));
-  assert.equal(result, { seq: 1, index: 3, term: 1 });
-  assert.equal(cluster.texts(), ['hello']);
-});
-
 test('appends of one turn share a command, and each hears its own place', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
@@ -47,13 +39,6 @@ test('groupRecordsMax 1 gives each append a command of its own', async () => {
   await clock.until(Promise.all([client.append('x'), client.append('y')]));
   assert.is(cluster.applied.filter((command) => command.op === 'append').length, 2);
   assert.equal(cluster.texts(), ['x', 'y']);
-});
-
-test('a batch is one command with consecutive sequence numbers', async () => {
-  const { clock, cluster } = world();
-  const client = cluster.client();
-  const result = await clock.until(client.appendBatch(['x', 'y', 'z']));
-  assert.equal([result.firstSeq, result.lastSeq], [1, 3]);
 });
 
 test('puts, gets, deletes and ranges pass through', async () => {

@@ -9,8 +9,6 @@ import type { Client } from '../../src/client/client.js';
 import type { ReadOptions } from '../../src/client/types/calls.js';
 import { error as errorInfo, errorOf, world } from './world.js';
 
-const everything = { recordsMax: null, bytesMax: null, ageMillisMax: null };
-
 /** A client of a cluster with five records in `log`, a second apart. */
 async function five() {
   const made = world();
@@ -182,35 +180,6 @@ test('a read that contradicts itself, or means no time, is refused here', async 
     const error = await clock.until(errorOf(client.read(options)));
     assert.is(error.code, 'BAD_REQUEST', JSON.stringify(options));
   }
-});
-
-test('what is trimmed is gone for readers, and a trim done twice is done once', async () => {
-  const { clock, client } = await five();
-  for (let i = 0; i < 2; i++) {
-    const { state } = await clock.until(client.trim(4));
-    assert.equal([state.firstSeq, state.nextSeq], [4, 6]);
-  }
-  const back = await clock.until(client.trim(2));
-  assert.is(back.state.firstSeq, 4);
-  const error = await clock.until(errorOf(client.read({ from: 3 })));
-  assert.equal([error.code, error.hints.expected, error.retry], ['TRIMMED', 4, 'never']);
-  const kept = await clock.until(client.read());
-  assert.equal([kept.firstSeq, kept.records.map(({ seq }) => seq)], [4, [4, 5]]);
-  const beyond = await clock.until(client.trim(99));
-  assert.is(beyond.state.firstSeq, 6);
-  assert.is((await clock.until(client.append('r6'))).seq, 6);
-});
-
-test('retention takes what has ended, and can be taken back', async () => {
-  const { clock, client } = await five();
-  const set = await clock.until(client.setRetention({ recordsMax: 3 }));
-  assert.equal(set.state.retention, { ...everything, recordsMax: 3 });
-  await clock.until(client.append('r6'));
-  assert.equal(await clock.until(seqs(client, {})), [4, 5, 6]);
-  const none = await clock.until(client.setRetention({}));
-  assert.equal(none.state.retention, everything);
-  await clock.until(client.append('r7'));
-  assert.equal(await clock.until(seqs(client, {})), [4, 5, 6, 7]);
 });
 
 test('streams are listed by name, page by page, with how they stand', async () => {

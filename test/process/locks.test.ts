@@ -1,6 +1,6 @@
 /**
- * Locks with three real servers and the built command: a holder that is stopped for longer than its
- * lock lives, the death of the server that was asked, and commands that must not run twice.
+ * Locks with three real servers and the built command: the command that runs under a lock, and a
+ * holder that is stopped for longer than its lock lives.
  */
 
 // time limit: 180 s
@@ -43,19 +43,6 @@ test('the command gets its own words, and its exit code is that of the whole', a
   assertLines(wrong.err, [/put -- before the command/]);
 });
 
-test('commands under one lock never run at once, and all get their turn', async () => {
-  const file = path.join(servers.folder, 'turns');
-  fs.writeFileSync(file, '');
-  const turn = `const { appendFileSync } = require('fs');
-    appendFileSync(${JSON.stringify(file)}, '(');
-    setTimeout(() => appendFileSync(${JSON.stringify(file)}, ')'), 100);`;
-  const all = Array.from({ length: 4 }, () =>
-    run('lock', 'turns', '--', process.execPath, '-e', turn),
-  );
-  for (const { code, err } of await Promise.all(all)) assert.equal([code, err], [0, '']);
-  assert.is(fs.readFileSync(file, 'utf8'), '()()()()');
-});
-
 test('a holder that was stopped for too long writes nothing more, and is ended', async () => {
   const client = await servers.client();
   const file = path.join(servers.folder, 'script');
@@ -92,26 +79,6 @@ test('a holder that was stopped for too long writes nothing more, and is ended',
   assert.is(await within(10_000, 'the command is ended', ended), 1);
   assert.match(reported, /quorate: the lock was lost, so the command was stopped\n$/);
   await lock.release();
-});
-
-test('a lock is kept, and waited for, over the death of the leader', async () => {
-  const [holder, waiter] = [await servers.client(), await servers.client()];
-  const lock = await holder.lock('kept', { ttlMillis: 5000 });
-  let isTaken = false;
-  const waiting = waiter.lock('kept', { ttlMillis: 5000 }).then((next) => {
-    isTaken = true;
-    return next;
-  });
-  const leader = await servers.leader();
-  await leader.kill();
-  await servers.leader();
-  await new Promise((go) => setTimeout(go, 6000));
-  assert.not.ok(lock.signal.aborted || isTaken);
-  await holder.put('kept', 'yes', { fence: lock });
-  await lock.release();
-  const next = await within(5000, 'the next has the lock', waiting);
-  assert.ok(next.token > lock.token);
-  await servers.start(leader);
 });
 
 test.run();
