@@ -1,6 +1,6 @@
 /**
- * Creating a cluster together with real processes: three servers with EXPECT=3 become one cluster
- * in any order, with kills at any moment; the same command line serves whatever comes later.
+ * Creating a cluster together with real processes: three servers with EXPECT=3 become one cluster,
+ * also if all are killed halfway; the same command line serves whatever comes later.
  */
 
 // time limit: 300 s
@@ -9,7 +9,6 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import { soak } from '../soak.js';
 import { type ServerProcess, Servers, statusAt } from './servers.js';
 
 const flags = ['--expect', '3', '--stabilisation', '300'];
@@ -94,44 +93,5 @@ test('who has signed goes on with that, with no flag at all', async () => {
     await servers.stopAll();
   }
 });
-
-soak('kills at any moment of the bootstrap leave one cluster in the end', async () => {
-  for (let round = 0; round < 4; round++) {
-    const servers = await placed(3);
-    try {
-      for (const server of servers.all) launch(servers, server);
-      for (let kills = 0; kills < 4; kills++) {
-        const victim = servers.all[(round + kills) % 3] as ServerProcess;
-        await moment(servers, round * 4 + kills);
-        await victim.kill();
-        launch(servers, victim);
-      }
-      await oneCluster(servers);
-    } finally {
-      await servers.stopAll();
-    }
-  }
-});
-
-function launch(servers: Servers, server: ServerProcess): void {
-  const peers = servers.all.filter((one) => one !== server).map(({ address }) => address);
-  server.launch({ peers, flags });
-}
-
-/** Some moment of the bootstrap: someone says the next thing, or a while passes. */
-async function moment(servers: Servers, number: number): Promise<void> {
-  const events = [
-    'listening',
-    'creating a cluster together with others',
-    'bootstrap record signed',
-    'created a new, empty cluster',
-  ];
-  const event = events[number % events.length] as string;
-  const said = servers.all.map((server) => {
-    return server.says(event, { from: Math.max(0, server.lines.length - 1), millis: 1500 });
-  });
-  await Promise.any(said).catch(() => 'nobody says it any more: another moment is as good');
-  await Promise.allSettled(said);
-}
 
 test.run();

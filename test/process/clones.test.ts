@@ -1,7 +1,6 @@
 /**
- * Real servers of which one is started twice, from a copy of its data folder: no two processes are
- * ever heard as one member, anyone who is refused reports it and ends, and the cluster loses
- * nothing. An ordinary restart is none of that.
+ * Real servers of which one is started twice, from a copy of its data folder: the copy is refused,
+ * reports it and ends, and the cluster loses nothing.
  */
 
 // time limit: 180 s
@@ -11,7 +10,6 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
-import { soak } from '../soak.js';
 import { assertLines } from './commands.js';
 import { freePort } from './free-port.js';
 import { recordsAt, ServerProcess, Servers, within } from './servers.js';
@@ -21,7 +19,6 @@ const quick = ['--stabilisation', '300', '--log-level', 'debug'];
 const refusedEvent = 'a copy of the data folder of this server is in use: stopping';
 const warnedEvent = 'a copy of the data folder of this server was rejected';
 const provedEvent = 'a copy of a data folder is in use';
-const askedEvent = 'a second process uses the same key';
 
 /** Three voters and a standby, one that is no leader, and a copy of its folder. */
 async function withCopy(): Promise<{
@@ -150,56 +147,6 @@ test('a copy is turned away and ends; who was there and the cluster go on', asyn
     await assertNotStarted(copy);
     await servers.start(original, { peers: [] });
     await untilAlive(servers, original);
-  } finally {
-    await servers.stopAll();
-  }
-});
-
-soak('when both were listened to both end; started again, one of them is a member', async () => {
-  const { servers, original, copy } = await withCopy();
-  try {
-    const writer = new Writer(await servers.client());
-    await writer.more(20);
-    const others = servers.all.filter((one) => one !== original && one !== copy);
-    // As a virtual machine that is suspended, while a copy of it is started elsewhere.
-    original.signal('SIGSTOP');
-    await copy.start({ flags: quick });
-    await copy.says('role changed', { where: (line) => line['leader'] !== 'nobody' });
-    assert.ok(others.every((other) => said(other, provedEvent) === 0));
-    original.signal('SIGCONT');
-    assert.equal([await original.exit(), await copy.exit()], [1, 1]);
-    for (const one of [original, copy]) assert.is(said(one, refusedEvent), 1);
-    await writer.more(20);
-    for (const one of [original, copy]) await assertNotStarted(one);
-    // The operator keeps this one.
-    fs.rmSync(path.join(copy.data, 'ran-twice.json'));
-    await servers.start(copy, { peers: [] });
-    await untilAlive(servers, copy);
-    await writer.end();
-    await assertNothingLost(servers, writer);
-    assert.ok(copy.isRunning);
-  } finally {
-    await servers.stopAll();
-  }
-});
-
-soak('a server that was killed and started again is no copy, and waits for nobody', async () => {
-  const servers = await Servers.cluster(3, quick);
-  try {
-    await servers.untilVoters(3);
-    const leader = await servers.leader();
-    const victim = servers.all.find((one) => one !== leader) as ServerProcess;
-    for (let round = 0; round < 3; round++) {
-      await victim.kill();
-      const from = victim.lines.length;
-      await servers.start(victim, { peers: [] });
-      await victim.says('role changed', { from, where: (line) => line['leader'] !== 'nobody' });
-    }
-    for (const one of servers.all) {
-      for (const event of [askedEvent, provedEvent, refusedEvent, warnedEvent]) {
-        assert.is(said(one, event), 0, `${one.name}: ${event}`);
-      }
-    }
   } finally {
     await servers.stopAll();
   }

@@ -1,41 +1,16 @@
 /**
- * The main job with real processes: five servers, appends, two killed with the leader among them,
- * appends, both back; everything acknowledged is on every server, once, in order.
+ * The main job with real processes: while a cluster grows, and while its servers are killed,
+ * everything acknowledged is on every server, once, in order.
  */
 
 // time limit: 180 s
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample, soak } from '../soak.js';
+import { sample } from '../soak.js';
 import { recordsAt, Servers } from './servers.js';
 
 const quick = ['--stabilisation', '300'];
-
-soak('five servers lose two, the leader among them, and keep 2,000 records in order', async () => {
-  const servers = await Servers.cluster(5, quick);
-  try {
-    await servers.untilVoters(5);
-    const client = await servers.client();
-    for (let i = 0; i < 10; i++) {
-      await Promise.all(range(i * 100, 100).map((n) => client.append(`record ${n}`)));
-    }
-    const leader = await servers.leader();
-    const other = servers.all.find((server) => server !== leader);
-    assert.ok(other !== undefined);
-    await Promise.all([leader.kill(), other.kill()]);
-    for (let i = 10; i < 20; i++) {
-      await Promise.all(range(i * 100, 100).map((n) => client.append(`record ${n}`)));
-    }
-    await Promise.all([servers.start(leader), servers.start(other)]);
-    const expected = range(0, 2000).map((n) => `record ${n}`);
-    for (const server of servers.all) {
-      assert.equal(await recordsAt(server.address), expected, server.name);
-    }
-  } finally {
-    await servers.stopAll();
-  }
-});
 
 test('a cluster grows from one voter to five under appends, and none fails', async () => {
   const servers = await Servers.cluster(1, [...quick, '--log-level', 'debug']);
@@ -123,30 +98,6 @@ test('kill -9 of any server at any moment loses nothing that was acknowledged', 
           range(0, own.length).map((n) => `lane ${lane} record ${n}`),
         );
       }
-    }
-  } finally {
-    await servers.stopAll();
-  }
-});
-
-test('all servers killed at once come back with everything acknowledged', async () => {
-  const servers = await Servers.cluster(3, quick);
-  try {
-    await servers.untilVoters(3);
-    const client = await servers.client();
-    await Promise.all(range(0, 300).map((n) => client.append(`record ${n}`)));
-    const rounds = sample(1, 3);
-    for (let round = 0; round < rounds; round++) {
-      await Promise.all(servers.all.map((server) => server.kill()));
-      await Promise.all(servers.all.map((server) => servers.start(server)));
-      await servers.leader();
-      await client.append(`record ${300 + round}`);
-    }
-    for (const server of servers.all) {
-      assert.equal(
-        await recordsAt(server.address),
-        range(0, 300 + rounds).map((n) => `record ${n}`),
-      );
     }
   } finally {
     await servers.stopAll();

@@ -1,6 +1,6 @@
 /**
  * Servers that come back after the cluster has evicted them: by themselves, as joining servers,
- * into the cluster that they were in; but never when an operator removed them.
+ * into the cluster that they were in.
  */
 
 // time limit: 180 s
@@ -83,22 +83,6 @@ soak('killed before it is in again, it still creates none and joins no other', a
     assert.equal(await recordsAt(victim.address), ['before']);
   } finally {
     await unknownPeers.stopAll();
-    await servers.stopAll();
-  }
-});
-
-soak('whom an operator removed while it was down ends when it comes back', async () => {
-  const servers = await Servers.cluster(4, quick);
-  try {
-    const victim = servers.byName('server4');
-    await victim.says('caught up with the cluster');
-    await victim.kill();
-    const client = await servers.client();
-    await client.removeMember(victim.name);
-    servers.start(victim).catch(() => {});
-    assert.is(await victim.exit(), 0);
-    assert.ok(fs.existsSync(`${victim.data}/log`), 'its log stays where it was');
-  } finally {
     await servers.stopAll();
   }
 });

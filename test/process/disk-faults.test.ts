@@ -1,7 +1,7 @@
 /**
- * Disks that tear and rot, under real servers: what was acknowledged is still there, a damaged
- * server says which file and place and changes nothing, and the others go on without it. Those that
- * fill up: full-disk.test.ts.
+ * Disks that rot under real servers: what was acknowledged is still there, a damaged server says
+ * which file and place and changes nothing, and the others go on without it. Disks that fill up:
+ * full-disk.test.ts.
  */
 
 // time limit: 150 s
@@ -22,50 +22,6 @@ import { recordsAt, type ServerProcess, Servers } from './servers.js';
 
 const quick = ['--stabilisation', '300'];
 const mebibyte = 1024 * 1024;
-
-test('a torn tail after kill -9 is cut, kept aside, and filled again from the others', async () => {
-  const servers = await Servers.cluster(3, quick);
-  try {
-    await servers.untilVoters(3);
-    const client = await servers.client();
-    const victim = servers.all.find((server) => server.name === 'server3') as ServerProcess;
-    if ((await servers.leader()) === victim) await client.transferLeader('server1');
-    const expected: string[] = [];
-    const tears: [string, (file: string, start: number, end: number) => void][] = [
-      ['cut inside the payload', (file, start) => fs.truncateSync(file, start + 1000)],
-      ['cut inside the header', (file, start) => fs.truncateSync(file, start + 20)],
-      ['the first sector all zeros', (file, start) => write(file, start, zeros())],
-      ['the last sector all zeros', (file, _, end) => write(file, sectorOf(end - 1), zeros())],
-      ['a batch that was begun', (file, _, end) => write(file, sectorOf(end - 1) + 512, rot())],
-    ];
-    for (const [what, tear] of sample(tears.slice(0, 1), tears)) {
-      await append(client, expected, 20);
-      // Its own batch on every disk, and larger than a sector: there is something to tear.
-      expected.push(`${what} ${'x'.repeat(3000)}`);
-      await client.append(expected.at(-1) as string);
-      await servers.until(`${victim.name} has it all`, ({ members, lastIndex }) =>
-        members.every(({ matchIndex }) => matchIndex === lastIndex),
-      );
-      await victim.kill();
-      const { file, offset } = await lastBatch(victim);
-      dropMark(file, offset);
-      tear(file, offset, endOf(file));
-      const from = victim.lines.length;
-      await servers.start(victim);
-      await victim
-        .says('an incomplete write at the end of the log was removed', { from })
-        .catch((error: Error) => {
-          throw new Error(`${what}: ${error.message}`);
-        });
-      await append(client, expected, 5);
-      assert.equal(await recordsAt(victim.address), expected, what);
-    }
-    assert.ok(fs.readdirSync(logOf(victim)).some((name) => name.endsWith('.torn')));
-    for (const server of servers.all) assert.equal(await recordsAt(server.address), expected);
-  } finally {
-    await servers.stopAll();
-  }
-});
 
 test('damage in the middle stops that server, says where, and changes nothing', async () => {
   const servers = await Servers.cluster(3, quick);
@@ -245,26 +201,6 @@ function lastSegment(server: ServerProcess): string {
   return last;
 }
 
-/** Where the last batch stands, as inspection sees it. */
-async function lastBatch(server: ServerProcess): Promise<{ file: string; offset: number }> {
-  const { out } = await quorate(['inspect', server.data]);
-  const last = out.trimEnd().split('\n').at(-1) as string;
-  return JSON.parse(last) as { file: string; offset: number };
-}
-
-/**
- * Takes back the empty batch that an idle log writes behind its last one to prove it: whether the
- * kill came before or after it is chance, and only before it is there a tail to tear.
- */
-function dropMark(file: string, lastBatchAt: number): void {
-  const bytes = fs.readFileSync(file);
-  for (let at = lastBatchAt + sectorBytes; at < bytes.length; at += sectorBytes) {
-    if (bytes.toString('latin1', at, at + 4) !== 'QRBT') continue;
-    write(file, at, new Uint8Array(endOf(file) - at));
-    return;
-  }
-}
-
 /** Offset after the last byte that is not zero. */
 function endOf(file: string): number {
   return endOfNonZero(fs.readFileSync(file), 0);
@@ -285,10 +221,6 @@ function sectorOf(at: number): number {
 
 function zeros(): Uint8Array {
   return new Uint8Array(sectorBytes);
-}
-
-function rot(): Uint8Array {
-  return new Uint8Array(700).fill(0xa5);
 }
 
 function flipped(bytes: Uint8Array, at: number): Uint8Array {

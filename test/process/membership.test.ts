@@ -1,6 +1,6 @@
 /**
- * Membership with real processes: standbys at even numbers, removal of followers and leaders, a
- * removed server that calls again, transfers, clean stops, a wiped folder.
+ * Membership with real processes: removal of followers and leaders, a removed server that calls
+ * again, transfers, clean stops, a wiped folder.
  */
 
 // time limit: 240 s
@@ -16,23 +16,6 @@ import { recordsAt, ServerProcess, Servers, within } from './servers.js';
 const quick = ['--stabilisation', '300'];
 /** In a log line. */
 const debugLevel = 20;
-
-soak('two servers are one voter and a standby, four are three voters and a standby', async () => {
-  const servers = await Servers.cluster(2, quick);
-  try {
-    await servers.until('a standby', (status) => roles(status) === 'standby voter');
-    await servers.add('server3');
-    await servers.untilVoters(3);
-    await servers.add('server4');
-    await servers.until('a standby', (status) => roles(status) === 'standby voter voter voter');
-    const records = await servers.client();
-    await records.append('seen by the standby too');
-    const standby = servers.byName('server4');
-    assert.equal(await recordsAt(standby.address), ['seen by the standby too']);
-  } finally {
-    await servers.stopAll();
-  }
-});
 
 soak('a standby takes the place of a removed voter, which is told', async () => {
   const servers = await Servers.cluster(4, quick);

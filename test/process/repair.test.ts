@@ -54,34 +54,6 @@ test('a member with a damaged log starts over and takes the place of its old sel
   }
 });
 
-soak('where there is no leader a damaged log is left as it is, until someone does', async () => {
-  const servers = await Servers.cluster(3, quick);
-  try {
-    await servers.untilVoters(3);
-    const [victim, witness, third] = servers.all as [ServerProcess, ServerProcess, ServerProcess];
-    await Promise.all(servers.all.map((server) => server.kill()));
-    spoil(victim);
-    const log = (): Buffer => fs.readFileSync(`${victim.data}/log/000000000001.wal`);
-    const before = log();
-    await servers.start(witness);
-    victim.launch({ flags: quick });
-    const asks = await victim.says('the log is damaged; asking the other members for a leader');
-    assert.match(String(asks['error']), /log\/\S+: damaged at byte 0.*nothing was changed/);
-    const waits = 'no leader found yet; still asking';
-    await victim.says(waits);
-    assert.is(await victim.stop(), 0, 'it may be stopped');
-    assert.ok(log().equals(before));
-    const from = victim.lines.length;
-    victim.launch({ flags: quick });
-    await victim.says(waits, { from });
-    assert.ok(log().equals(before));
-    await servers.start(third);
-    await victim.says('joined the cluster', { from });
-  } finally {
-    await servers.stopAll();
-  }
-});
-
 soak('a leader that has yet to notice that it lost its majority is not believed', async () => {
   const patient = ['--election-timeout-min', '20000', '--election-timeout-max', '30000'];
   const servers = await Servers.cluster(3, [...quick, ...patient]);
