@@ -4,8 +4,6 @@
  */
 
 import * as fs from 'node:fs';
-import * as os from 'node:os';
-import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
@@ -16,18 +14,9 @@ import { inspectFolder } from '../../src/server/offline/inspect.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
+import { withFolder } from './with-folder.js';
 
 const other = { peerId: 'zz', incarnation: '0123456789abcdef', name: 'b' };
-
-/** A folder for the length of a test. */
-async function withFolder(use: (directory: string) => Promise<void>): Promise<void> {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-folder-'));
-  try {
-    await use(directory);
-  } finally {
-    fs.rmSync(directory, { recursive: true, force: true });
-  }
-}
 
 function open(directory: string, serverName = 'a', clusterName = 'test'): Promise<OpenFolder> {
   const deps = { clock: nodeClock, log: new EventLog(), fatal: assert.unreachable };

@@ -4,7 +4,6 @@
  */
 
 import * as fs from 'node:fs';
-import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -14,17 +13,9 @@ import { type OpenFolder, openDataFolder } from '../../src/server/folder/data-fo
 import { segmentBytesMaxDefault } from '../../src/storage/log/wal-options.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
+import { withFolder } from './with-folder.js';
 
 const segmentName = '000000000001.wal';
-
-async function withFolder(use: (directory: string) => Promise<void>): Promise<void> {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-prepared-'));
-  try {
-    await use(directory);
-  } finally {
-    fs.rmSync(directory, { recursive: true, force: true });
-  }
-}
 
 function open(directory: string): Promise<OpenFolder> {
   const deps = { clock: nodeClock, log: new EventLog(), fatal: assert.unreachable };

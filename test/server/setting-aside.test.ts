@@ -4,8 +4,6 @@
  */
 
 import * as fs from 'node:fs';
-import * as os from 'node:os';
-import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Clock } from '../../src/base/clock.js';
@@ -17,17 +15,9 @@ import { type ServerRun, type ServerRunEnd, Supervisor } from '../../src/server/
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { EventLog } from '../storage/wal-fixture.js';
+import { withFolder } from './with-folder.js';
 
 const place: Membership = { clusterName: 'test', clusterId: 'c1', memberId: 1, joinIndex: 0 };
-
-async function withFolder(use: (directory: string) => Promise<void>): Promise<void> {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-aside-'));
-  try {
-    await use(directory);
-  } finally {
-    fs.rmSync(directory, { recursive: true, force: true });
-  }
-}
 
 function open(
   directory: string,

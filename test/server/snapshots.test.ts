@@ -4,8 +4,6 @@
  */
 
 import * as fs from 'node:fs';
-import * as os from 'node:os';
-import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Log, LogFields } from '../../src/base/log.js';
@@ -15,6 +13,7 @@ import { openDataFolder } from '../../src/server/folder/data-folder.js';
 import { inspectFolder } from '../../src/server/offline/inspect.js';
 import type { Server } from '../../src/server/server.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
+import { withFolder } from './with-folder.js';
 
 /** Keeps what is told, with its fields. */
 class TellingLog implements Log {
@@ -45,15 +44,6 @@ class TellingLog implements Log {
 
   has(event: string): boolean {
     return this.lines.some((line) => line.event === event);
-  }
-}
-
-async function withFolder(use: (data: string) => Promise<void>): Promise<void> {
-  const data = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-snapshots-'));
-  try {
-    await use(data);
-  } finally {
-    fs.rmSync(data, { recursive: true, force: true });
   }
 }
 

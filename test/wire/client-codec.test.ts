@@ -8,7 +8,6 @@ import { batchRecordsMax, commandBytesMax, frameBytesMax } from '../../src/base/
 import type { StreamState } from '../../src/machine/commands/commands.js';
 import type { KeyValue } from '../../src/machine/commands/key-commands.js';
 import { addressesMax } from '../../src/wire/bytes/address-list.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import {
   decodeReply,
   decodeRequest,
@@ -23,7 +22,7 @@ import type {
 } from '../../src/wire/client/client-messages.js';
 import { range } from '../machine/key-ops.js';
 import { clientReply, request } from './client-arbitraries.js';
-import { codecSuite, hex } from './codec-suite.js';
+import { codecSuite, hex, isWireError } from './codec-suite.js';
 
 codecSuite(test, {
   name: 'request',
@@ -380,9 +379,5 @@ test('control characters from a peer are refused', () => {
   bytes[bytes.length - 1] = 0x1b;
   assert.throws(() => decodeReply(bytes), isWireError);
 });
-
-function isWireError(error: unknown): boolean {
-  return error instanceof WireError;
-}
 
 test.run();

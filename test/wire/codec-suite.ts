@@ -64,6 +64,11 @@ export function codecSuite<Value>(test: Test, suite: CodecSuite<Value>): void {
   });
 }
 
+/** For `assert.throws`. */
+export function isWireError(error: unknown): boolean {
+  return error instanceof WireError;
+}
+
 /** For printing and comparing bytes. */
 export function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex');

@@ -9,11 +9,10 @@ import { batchRecordsMax, commandBytesMax, txnOpsMax } from '../../src/base/limi
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { TxnOp } from '../../src/machine/commands/key-commands.js';
 import { peekRecord } from '../../src/machine/streams/stream-format.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { decodeCommand, encodeCommand, retag } from '../../src/wire/log/command-codec.js';
 import { compare, put, range, remove, txn } from '../machine/key-ops.js';
 import { command } from './arbitraries.js';
-import { codecSuite, hex } from './codec-suite.js';
+import { codecSuite, hex, isWireError } from './codec-suite.js';
 
 const tag = { session: 0x0102, sequence: 3, acknowledgedBelow: 2 };
 const text = (value: string) => new Uint8Array(Buffer.from(value));
@@ -347,9 +346,5 @@ test('transactions are nested as deep as the machine checks, and no deeper', () 
   const bytes = Buffer.concat([Buffer.from('0c0100', 'hex'), ...Array(100_000).fill(level)]);
   assert.throws(() => decodeCommand(bytes), /nested too deep/);
 });
-
-function isWireError(error: unknown): boolean {
-  return error instanceof WireError;
-}
 
 test.run();

@@ -5,7 +5,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../src/wire/bytes/address-list.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 import {
   decodeHandshake,
@@ -13,7 +12,7 @@ import {
   handshakeBytesMax,
 } from '../../src/wire/peer/handshake-codec.js';
 import { handshake } from './arbitraries.js';
-import { codecSuite } from './codec-suite.js';
+import { codecSuite, isWireError } from './codec-suite.js';
 
 codecSuite(test, {
   name: 'handshake',
@@ -109,9 +108,5 @@ test('more than 4 KiB are refused unread', () => {
   assert.throws(() => decodeHandshake(bytes), isWireError);
   decodeHandshake(bytes.subarray(0, handshakeBytesMax));
 });
-
-function isWireError(error: unknown): boolean {
-  return error instanceof WireError;
-}
 
 test.run();

@@ -7,14 +7,13 @@ import * as assert from 'uvu/assert';
 import { commandBytesMax, frameBytesMax } from '../../src/base/limits.js';
 import type { Append, Message } from '../../src/raft/messages.js';
 import type { Entry } from '../../src/raft/types.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import {
   appendEntriesMax,
   decodeMessage,
   encodeMessage,
 } from '../../src/wire/peer/message-codec.js';
 import { message } from './arbitraries.js';
-import { codecSuite, hex } from './codec-suite.js';
+import { codecSuite, hex, isWireError } from './codec-suite.js';
 
 codecSuite(test, {
   name: 'message',
@@ -188,9 +187,5 @@ test('unknown types and flags are refused', () => {
   reply[25] = 4;
   assert.throws(() => decodeMessage(reply), isWireError);
 });
-
-function isWireError(error: unknown): boolean {
-  return error instanceof WireError;
-}
 
 test.run();

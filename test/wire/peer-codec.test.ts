@@ -17,7 +17,7 @@ import {
 } from '../../src/wire/peer/peer-codec.js';
 import type { ControlMessage } from '../../src/wire/peer/peer-messages.js';
 import { control, forward } from './arbitraries.js';
-import { codecSuite, hex } from './codec-suite.js';
+import { codecSuite, hex, isWireError } from './codec-suite.js';
 
 codecSuite(test, {
   name: 'forward',
@@ -175,9 +175,5 @@ test('a control message over its limit is refused before it is parsed', () => {
   const bytes = Buffer.alloc(controlBytesMax + 1, 0x20);
   assert.throws(() => decodeControl(bytes), isWireError);
 });
-
-function isWireError(error: unknown): boolean {
-  return error instanceof WireError;
-}
 
 test.run();

@@ -12,9 +12,8 @@ import { ByteReader } from '../../src/wire/bytes/byte-reader.js';
 import { ByteWriter } from '../../src/wire/bytes/byte-writer.js';
 import type { Format } from '../../src/wire/bytes/format.js';
 import { error as errorFormat } from '../../src/wire/bytes/refusal-format.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { error, reply } from './arbitraries.js';
-import { codecSuite, hex } from './codec-suite.js';
+import { codecSuite, hex, isWireError } from './codec-suite.js';
 
 const writer = new ByteWriter();
 
@@ -193,10 +192,6 @@ function whole<Value>(bytes: Uint8Array, format: Format<Value>): Value {
   const value = format.read(reader);
   reader.expectEnd('it');
   return value;
-}
-
-function isWireError(error: unknown): boolean {
-  return error instanceof WireError;
 }
 
 test.run();
