@@ -1,0 +1,24 @@
+/**
+ * A short version of `make lab SCENARIO=kills SECONDS=600`.
+ */
+
+// soak only: lab/faults and process/cluster kill servers too
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { runKills } from './kills.js';
+import { inLab } from './lab.js';
+import { steadyLoad } from './trial.js';
+
+test(
+  'servers that are killed every two seconds lose nothing',
+  inLab(5, async (lab) => {
+    const options = { ...steadyLoad, clients: 3, seconds: 8, seed: 1 };
+    const { judgement, faults } = await runKills(lab, options, console.log);
+    assert.is(judgement.fault, null);
+    assert.ok(judgement.acknowledged > 100, `${judgement.acknowledged} appends`);
+    assert.ok(faults >= 2, `${faults} kills`);
+  }),
+);
+
+test.run();
