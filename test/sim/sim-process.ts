@@ -82,9 +82,11 @@ export class SimProcess implements Clock, EventOwner {
     this.#wallStepMillis += millis;
   }
 
-  /** Stops everything in this process for `millis`. */
+  /** Stops everything in this process for `millis`. A pause is never extended: new events would
+   * overtake those that already wait for its end, and connections would lose their order. */
   pause(millis: number): void {
-    this.pausedUntilMillis = Math.max(this.pausedUntilMillis, this.#scheduler.nowMillis + millis);
+    const { nowMillis } = this.#scheduler;
+    if (this.pausedUntilMillis <= nowMillis) this.pausedUntilMillis = nowMillis + millis;
   }
 
   /** Ends the process immediately. */
