@@ -222,7 +222,8 @@ export class SimHost {
     const gone = new Set(
       this.#world.hosts.filter((host) => host.isRemoved).map((host) => host.address),
     );
-    if (this.isRemoved || this.#seeds.length === 0) return;
+    const isLast = this.#world.hosts.every((host) => host === this || host.isRemoved);
+    if (this.isRemoved || this.#seeds.length === 0 || isLast) return;
     if (this.#seeds.every((address) => gone.has(address))) this.#nameAll();
   }
 
