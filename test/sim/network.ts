@@ -356,6 +356,13 @@ export class Network {
       if (sender === null || connection.isDead) continue;
       const { stalled, other } = sender;
       const now = this.#scheduler.nowMillis;
+      if (other.process.pausedUntilMillis > now) {
+        // Later packets may already wait for the end of the pause. They must queue behind these.
+        this.#scheduler.at(now, other.process, () => {
+          for (const packet of stalled.splice(0)) this.#arrive(sender, other, packet);
+        });
+        continue;
+      }
       // The waiting packets arrive before those still in transit.
       for (const packet of stalled.splice(0)) {
         this.#scheduler.at(now, other.process, () => this.#arrive(sender, other, packet));

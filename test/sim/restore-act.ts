@@ -78,6 +78,7 @@ export class RestoreAct {
     for (const client of clients) client.die();
     // Bound to its cluster id: another cluster may use the address of a lost server.
     const client = this.#client('reader', clients[0]?.clusterId ?? null);
+    const stopRestarting = this.#restartFailed();
     this.#write(client, 'kept', rng.between(1, 5));
     this.#pass(500);
     const backup = this.#backup(client.clusterId);
@@ -94,6 +95,7 @@ export class RestoreAct {
     this.#pass(500);
     const { revision } = checkers.model;
 
+    stopRestarting();
     for (const host of hosts) host.kill(false);
     this.#pass(rng.below(2000));
     const isCopy = rng.below(2) === 0;
@@ -179,6 +181,18 @@ export class RestoreAct {
     const settings = settleOptions({ targets, clusterId, timeoutMillis, preferLeader: false });
     const dialer = simDialer({ host: clientHost, process }, network, clientQueueBytesMax);
     return new Client(new ClientCore(settings, { dialer, clock: process, rng: chances.restores }));
+  }
+
+  /** A slow disk may still report a fault from before the quiet phase, which ends its server. The
+   * operator then starts it again. @returns a function that ends this. */
+  #restartFailed(): () => void {
+    const { hosts, scheduler } = this.#world;
+    const look = (): void => {
+      for (const host of hosts) if (!host.isUp && !host.isRemoved) host.start();
+      timer = scheduler.at(scheduler.nowMillis + 500, null, look);
+    };
+    let timer = scheduler.at(scheduler.nowMillis + 500, null, look);
+    return () => timer.cancel();
   }
 
   /** Appends `count` records and puts as many keys, one after another. */
