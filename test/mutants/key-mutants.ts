@@ -174,7 +174,7 @@ export const keyMutants: readonly Mutant[] = [
     traps: [],
     file: 'src/replica/consensus/reads.ts',
     from: 'this.#freshAt = Math.max(this.#freshAt, askedAt);',
-    to: 'this.#freshAt = this.#clock.monotonicMillis();',
+    to: 'this.#freshAt = this.#deps.clock.monotonicMillis();',
     killer: {
       file: 'replica/reads.test.ts',
       test: 'a read of a bounded age asks only when the last answer is older',

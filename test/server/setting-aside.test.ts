@@ -104,12 +104,12 @@ test('cut short before the log was moved, the next opening moves it', () =>
     fs.renameSync(`${directory}/${name}`, `${directory}/log`);
     const log = new EventLog();
     const anew = await open(directory, log);
+    await anew.close();
     assert.equal(aside(directory), [name]);
     assert.equal(fs.readdirSync(`${directory}/${name}`), segments);
     // And once more, now that a new attempt to join has a log of its own.
     fs.mkdirSync(`${directory}/log`);
     fs.writeFileSync(`${directory}/log/new`, 'x');
-    await anew.close();
     const again = await open(directory);
     assert.equal(fs.readdirSync(`${directory}/${name}`), segments, 'the old log is as it was');
     assert.equal(fs.readdirSync(`${directory}/log`), ['new']);
