@@ -72,13 +72,15 @@ test('a folder that is marked is opened for nobody until it is set aside', () =>
     const folder = await open(directory);
     await enter(folder, directory);
     await folder.distrust('its state differs');
-    await assertMarked(folder);
-    await folder.close();
+    await assertMarked(folder).finally(() => folder.close());
     const again = await open(directory);
     assert.equal(again.membership, place);
-    await assertMarked(again);
-    await again.setAside(place);
-    await again.close();
+    try {
+      await assertMarked(again);
+      await again.setAside(place);
+    } finally {
+      await again.close();
+    }
     const anew = await open(directory);
     assert.is(anew.identity.fault, undefined);
     await anew.close();
