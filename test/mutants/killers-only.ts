@@ -7,7 +7,9 @@ import { register } from 'node:module';
 import { mutants } from './mutants.js';
 
 const file = process.argv[1] ?? '';
-const names = mutants.flatMap(({ killer }) => (file.endsWith(`/${killer.file}`) ? killer.test : []));
+const names = mutants.flatMap(({ killer }) =>
+  file.endsWith(`/${killer.file}`) ? killer.test : [],
+);
 const to = `tests.filter(({ name }) => ${JSON.stringify(names)}.some((n) => name.includes(n)))`;
 register('./source-hooks.ts', {
   parentURL: import.meta.url,
