@@ -58,6 +58,12 @@ export const streamsListedMax = 1000;
 /** Shortest duration of a lease, milliseconds: a failover and then a keepalive fit into it. */
 export const leaseTtlMillisMin = 1000;
 
+/** Duration of the lease of a lock, an election or a consumer that states none, milliseconds. */
+export const leaseTtlMillisDefault = 10_000;
+
+/** How often a consumer gets a record before it goes to the dead letters, unless it says so. */
+export const deliveriesMaxDefault = 5;
+
 /** Longest duration of a lease, milliseconds: etcd's 9,000,000,000 seconds. */
 export const leaseTtlMillisMax = 9_000_000_000_000;
 

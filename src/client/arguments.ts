@@ -24,7 +24,9 @@ import {
 } from '../base/arguments.js';
 import {
   deliveredAtOnceMax,
+  deliveriesMaxDefault,
   leasesPerCommandMax,
+  leaseTtlMillisDefault,
   leaseTtlMillisMax,
   streamNameBytesMax,
 } from '../base/limits.js';
@@ -162,7 +164,7 @@ const reading = { ...limits, consistency: optional(consistency, 'linearizable') 
 const ofStream = { ...limits, stream: optional(streamName, 'log') };
 const fencing = { fence: stated(claim) };
 const conditions = { ...fencing, expectedModRevision: stated(whole) };
-const standing = { ttlMillis: optional(ttl, 10_000) };
+const standing = { ttlMillis: optional(ttl, leaseTtlMillisDefault) };
 const waiting = { ...limits, ...standing, waitMillis: optional(patience) };
 
 const callOptions = optionsOf<CallOptions>()(limits);
@@ -224,7 +226,7 @@ export const takes = {
       ttlMillis: optional(ttl),
       ackTimeoutMillis: optional(duration, 30 * 60_000),
       retryMillis: optional(delay, 1000),
-      deliveriesMax: optional(count, 5),
+      deliveriesMax: optional(count, deliveriesMaxDefault),
       deadLetterStream: optional(streamName),
       deleteAcknowledged: optional(flag, false),
       onError: optional(callback<NonNullable<ConsumeOptions['onError']>>()),

@@ -4,6 +4,7 @@
 
 import { hostname } from 'node:os';
 import { type Command, Option } from 'commander';
+import { leaseTtlMillisDefault } from '../../base/limits.js';
 import {
   addFreshness,
   consistencyOf,
@@ -21,8 +22,6 @@ import { argumentBytes } from '../text/argument-bytes.js';
 import type { HoldFlags } from './lock-commands.js';
 
 type LockCommands = typeof import('./lock-commands.js');
-
-const ttlMillisDefault = 10_000;
 
 /** Adds `lock` and `elect`. */
 export function addLock(program: Command, ending: Ending): void {
@@ -83,7 +82,7 @@ function addHoldOptions(command: Command): Command {
         'time until others can take over if this process fails; at least 1s',
       )
         .argParser(readAge)
-        .default(ttlMillisDefault, '10s'),
+        .default(leaseTtlMillisDefault, '10s'),
     )
     .option('--wait <time>', 'maximum time to wait, such as 30s (default: no limit)', readAge)
     .option('--no-wait', 'exit with code 1 if it is taken');

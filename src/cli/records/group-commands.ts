@@ -5,6 +5,7 @@
  * Invariant: `work` returns only after all its commands have ended.
  */
 
+import { deliveriesMaxDefault, leaseTtlMillisDefault } from '../../base/limits.js';
 import type { ConsumeOptions, Job } from '../../client/types/group-shapes.js';
 import type { Consistency } from '../base/arguments.js';
 import { ChildCommand, endSignals, graceShare } from '../base/child-command.js';
@@ -28,10 +29,6 @@ export interface WorkFlags {
   readonly deleteAcknowledged?: true;
 }
 
-/** The defaults of the client library. */
-const ttlMillisDefault = 10_000;
-const deliveriesDefault = 5;
-
 /** Runs commands until a signal or the limit. @returns the exit code. */
 export async function work(
   context: CommandContext,
@@ -52,7 +49,7 @@ export async function work(
     if (!child.hasStarted) unstarted = child;
     left -= 1;
     if (left === 0 || !child.hasStarted) stopping.abort();
-    const stop = (): void => child.stop((flags.ttl ?? ttlMillisDefault) * graceShare);
+    const stop = (): void => child.stop((flags.ttl ?? leaseTtlMillisDefault) * graceShare);
     job.signal.addEventListener('abort', stop);
     running.add(child);
     const exitCode = await child.exited.finally(() => {
@@ -101,7 +98,7 @@ function consumeOptions(flags: WorkFlags): ConsumeOptions {
     deleteAcknowledged: flags.deleteAcknowledged,
     onError: (error, { seq, deliveries }) => {
       const why = error instanceof Error ? error.message : String(error);
-      const isLast = deliveries === (flags.deliveries ?? deliveriesDefault);
+      const isLast = deliveries === (flags.deliveries ?? deliveriesMaxDefault);
       const next = isLast ? '; it goes to the dead letters' : '';
       report(`record ${seq} failed (delivery ${deliveries}): ${why}${next}`);
     },

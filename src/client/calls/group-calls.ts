@@ -4,7 +4,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { counterMax, streamNameBytesMax } from '../../base/limits.js';
+import { counterMax, leaseTtlMillisDefault, streamNameBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
 import { takes } from '../arguments.js';
@@ -47,7 +47,7 @@ export abstract class GroupCalls extends LockCalls {
     const read = takes.consume.options(options);
     const settings = settingsOf(read);
     const run = takes.consume.handler(handler);
-    const { ttlMillis = Math.ceil(Math.min(read.ackTimeoutMillis, 10_000)) } = read;
+    const { ttlMillis = Math.ceil(Math.min(read.ackTimeoutMillis, leaseTtlMillisDefault)) } = read;
     this.begin();
     const failed = new AbortController();
     const others = read.signal === undefined ? [] : [read.signal];
