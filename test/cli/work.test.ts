@@ -109,6 +109,13 @@ test('a command that takes too long gets SIGTERM, and then SIGKILL', async () =>
   assert.equal(outcomes(await workOn(stage, '--limit 1 --json', 'true')), [[1, 2, 0]]);
 });
 
+test('a short --ack-timeout shortens the lease, and also the time before SIGKILL', async () => {
+  const stage = await withJobs('slow');
+  const script = `trap 'sleep 2; exit 0' TERM; ${forever}; ${forever}`;
+  const lines = await workOn(stage, '--json --ack-timeout 1s --limit 1', script);
+  assert.equal(lines, ['{"seq":1,"deliveries":1,"exitCode":137,"stopped":true}']);
+});
+
 test('the first signal lets the command finish, and the second is passed on', async () => {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     const stage = await withJobs('one', 'two');

@@ -36,6 +36,8 @@ export async function work(
   flags: WorkFlags,
 ): Promise<number> {
   const { client, json, interrupt } = context;
+  const { ackTimeout = leaseTtlMillisDefault } = flags;
+  const ttlMillis = flags.ttl ?? Math.min(ackTimeout, leaseTtlMillisDefault);
   const stopping = new AbortController();
   const running = new Set<ChildCommand>();
   let left = flags.limit ?? Number.POSITIVE_INFINITY;
@@ -49,7 +51,7 @@ export async function work(
     if (!child.hasStarted) unstarted = child;
     left -= 1;
     if (left === 0 || !child.hasStarted) stopping.abort();
-    const stop = (): void => child.stop((flags.ttl ?? leaseTtlMillisDefault) * graceShare);
+    const stop = (): void => child.stop(ttlMillis * graceShare);
     job.signal.addEventListener('abort', stop);
     running.add(child);
     const exitCode = await child.exited.finally(() => {
