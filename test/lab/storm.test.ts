@@ -2,6 +2,8 @@
  * A short storm, with some of the faults of a long one (`make lab SCENARIO=storm SECONDS=600`).
  */
 
+// runs alone: beside other tests, the share of time with appends measures the machine's load
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLab } from './lab.js';
@@ -16,7 +18,7 @@ test(
     assert.ok(judgement.acknowledged > 500, `${judgement.acknowledged} appends`);
     assert.ok(judgement.reads > 20, `${judgement.reads} reads`);
     assert.ok(faults >= 2, `${faults} faults`);
-    // Two cores do everything, perhaps with other tests. The real goal applies to the long storm.
+    // Two cores run all servers and clients. The real goal applies to the long storm.
     assert.ok(availability.share > 0.6, `available ${availability.share}`);
   }),
 );
