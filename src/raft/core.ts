@@ -81,6 +81,7 @@ export class RaftCore {
     state.configured();
     const { voters, votersOutgoing } = state.log.configuration;
     const isOnlyVoter = voters.length + votersOutgoing.length === 1 && voters[0] === state.self;
+    if (isBootstrapped) state.unanimousUntilTick = 0;
     if (isOnlyVoter && state.isPromotable) campaign(state);
     else if (isBootstrapped) takeTurn(state, noMember);
     return state.finish();

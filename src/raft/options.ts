@@ -25,6 +25,9 @@ export interface RaftOptions {
   readonly tailBytesMax: number;
   /** Ticks after which an unfinished transfer is given up. @default 12 */
   readonly transferTicksMax: number;
+  /** For this long after its start, a server that knows no leader yet campaigns only with the
+   * pre-votes of all voters (docs/adr/0068). @default 0 */
+  readonly unanimousTicks: number;
 }
 
 /** The defaults. The ratio of heartbeat to election timeout follows etcd's (1 to 10). */
@@ -39,13 +42,14 @@ export const raftOptionsDefault: RaftOptions = Object.freeze({
   uncommittedBytesMax: 64 * 1024 * 1024,
   tailBytesMax: 32 * 1024 * 1024,
   transferTicksMax: 12,
+  unanimousTicks: 0,
 });
 
 /** Returns all faults of the options, one sentence each; empty when they are valid. */
 export function validateRaftOptions(options: RaftOptions): readonly string[] {
   const faults: string[] = [];
   for (const [name, value] of Object.entries(options)) {
-    const least = name === 'tailBytesMax' ? 0 : 1;
+    const least = name === 'tailBytesMax' || name === 'unanimousTicks' ? 0 : 1;
     if (!Number.isSafeInteger(value) || value < least) {
       faults.push(`${name} must be a whole number of at least ${least}, not ${String(value)}`);
     }

@@ -65,6 +65,8 @@ export class CoreState {
   /** A candidate with an older log wanted this server's vote while there was no leader. This server
    * may be the only one that can win, even if it is no voter by its own log (docs/adr/0018). */
   isNeeded = false;
+  /** Before this tick, it campaigns only with the pre-votes of all voters. */
+  unanimousUntilTick: number;
   /** Votes of the current campaign. */
   readonly votes = new Map<MemberId, boolean>();
   leading: Leading | null = null;
@@ -82,6 +84,7 @@ export class CoreState {
   constructor(options: RaftOptions, init: RaftInit) {
     this.options = options;
     this.timeouts = new Timeouts(options);
+    this.unanimousUntilTick = options.unanimousTicks;
     this.self = init.self;
     this.joinIndex = init.joinIndex;
     this.log = new RaftLog(init);

@@ -46,6 +46,10 @@ import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from '.
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
 const ticksPerHeartbeat = 5;
 
+/** `RaftOptions.unanimousTicks`, in longest election timeouts. A running voter needs one of them to
+ * campaign, and up to a second to connect to a server that has started. */
+const unanimousTimeouts = 3;
+
 /** How long a stopping leader may take to transfer its leadership, milliseconds. */
 const handOverMillisMax = 600;
 
@@ -467,6 +471,7 @@ function memberOptions(
       electionTicksMin,
       electionTicksMax,
       transferTicksMax: electionTicksMax,
+      unanimousTicks: unanimousTimeouts * electionTicksMax,
     },
     policy: {
       ...defaultPolicy,

@@ -255,6 +255,15 @@ export const electionMutants: readonly Mutant[] = [
     why: 'a removed server with a high term stops the cluster at will',
   },
   {
+    name: 'started-server-goes-first',
+    traps: [],
+    file: 'src/raft/election/election.ts',
+    from: 'else if (!waitsForAll(state)) stand',
+    to: 'else stand',
+    killer: { file: 'raft/election.test.ts', test: 'has just started' },
+    why: 'a disk that was set back outvotes the running server that has all entries',
+  },
+  {
     name: 'no-check-quorum',
     traps: [31],
     file: 'src/raft/replication/leader.ts',

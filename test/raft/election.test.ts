@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { RaftCore } from '../../src/raft/core.js';
 import type { VoteRequest } from '../../src/raft/messages.js';
 import type { Configuration } from '../../src/raft/types.js';
 import {
@@ -350,6 +351,33 @@ test('timeouts lie between a margin above the least and the most, both included'
     [...seen].sort((a, b) => a - b),
     [7, 8, 9, 10, 11, 12],
   );
+});
+
+test('a server that has just started lets a voter with a longer log go first', () => {
+  const start = (init: LoneInit = {}) => loneCore({ options: { unanimousTicks: 36 }, ...init });
+  /** The role after the next campaign, in which these voters answer. */
+  const roleAfter = (core: RaftCore, answers: Readonly<Record<number, boolean>>): string => {
+    persistAll(core, tickToCampaign(core));
+    const { term: own } = core.status();
+    for (const [from, granted] of Object.entries(answers)) {
+      const term = granted ? own + 1 : own;
+      report(core, { type: 'voteReply', from: Number(from), to: 1, term, preVote: true, granted });
+    }
+    return core.status().role;
+  };
+  assert.is(roleAfter(start(), { 2: true, 3: false }), 'preCandidate');
+  assert.is(roleAfter(start(), { 2: true, 3: true }), 'candidate');
+  assert.is(roleAfter(start({ isBootstrapped: true }), { 2: true }), 'candidate');
+
+  const waiting = start();
+  assert.is(roleAfter(waiting, { 2: true }), 'preCandidate');
+  for (let tick = 0; tick < 36; tick++) waiting.step({ type: 'tick' });
+  assert.is(roleAfter(waiting, { 2: true }), 'candidate', 'a dead voter only delays the election');
+
+  const following = start();
+  const append = { sequence: 1, prevIndex: 3, prevTerm: 0, entries: [], commit: 3 };
+  report(following, { type: 'append', from: 3, to: 1, term: 1, ...append });
+  assert.is(roleAfter(following, { 2: true }), 'candidate', 'a failover is not delayed');
 });
 
 test.run();

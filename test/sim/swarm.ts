@@ -362,6 +362,7 @@ function drawRaft(rng: Rng): RaftOptions {
     electionTicksMin,
     electionTicksMax,
     transferTicksMax: electionTicksMax,
+    unanimousTicks: 3 * electionTicksMax,
     appendBytesMax: pick(rng, [200, 1000, 512 * 1024]),
     appendEntriesMax: pick(rng, [4, 64, 4096]),
     inflightMessagesMax: pick(rng, [1, 2, 8, 64]),

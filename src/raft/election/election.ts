@@ -177,9 +177,19 @@ export function onVoteReply(state: CoreState, message: VoteReply): void {
   if (result === 'lost') {
     becomeFollower(state, state.term, noMember, 'the election was lost');
   } else if (result === 'won') {
-    if (message.preVote) stand(state, false);
-    else becomeLeader(state, false);
+    if (!message.preVote) becomeLeader(state, false);
+    else if (!waitsForAll(state)) stand(state, false);
   }
+}
+
+/**
+ * True while a server that has just started lacks the pre-vote of a voter. If a disk was set back
+ * to an old copy, a majority may lack committed entries. The missing voter may have them, so it gets
+ * the first chance to win. Source: docs/adr/0068.
+ */
+function waitsForAll(state: CoreState): boolean {
+  if (state.now >= state.unanimousUntilTick) return false;
+  return state.log.configuration.voters.some((id) => state.votes.get(id) !== true);
 }
 
 /** The leader transfers leadership to this server, which campaigns at once. */

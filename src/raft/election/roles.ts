@@ -46,7 +46,10 @@ export function becomeFollower(
   state.leading = null;
   if (leader !== state.leader) refuseFollowerReads(state);
   state.leader = leader;
-  if (leader !== noMember || leading !== null) state.isNeeded = false;
+  if (leader !== noMember || leading !== null) {
+    state.isNeeded = false;
+    state.unanimousUntilTick = 0;
+  }
   state.leaderHeardTick = state.now;
   state.votes.clear();
   if (role !== 'follower' || leader !== noMember) state.restartTimer();
