@@ -49,6 +49,8 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
       'turnTick',
       'timeouts',
       'isNeeded',
+      // Always 0: the model leaves this rule off, as it only delays elections.
+      'unanimousUntilTick',
       'knownCommit',
       'reads',
       '_effects',

@@ -177,7 +177,7 @@ export const electionMutants: readonly Mutant[] = [
     name: 'needed-for-ever',
     traps: [],
     file: 'src/raft/election/roles.ts',
-    from: '  if (leader !== noMember || leading !== null) state.isNeeded = false;\n',
+    from: '    state.isNeeded = false;\n',
     to: '',
     killer: { file: electionTest, test: 'a learner stands for a candidate' },
     why: 'a learner that was needed once stands against every leader from then on',
