@@ -25,6 +25,9 @@ const formats = 'machine/(?:formats|command-format|[a-z]+/[a-z]+-format)\\.ts';
 /** How bytes are read and written: a folder below all that uses it. */
 const byteFormats = 'wire/bytes/(?:byte-(?:reader|writer)|format|refusal-format|wire-error)\\.ts';
 
+/** What every front end may import. */
+const front = ['base/', 'wire/', commands, 'replica/api\\.ts', 'front/base/'];
+
 /** Imports that lead nowhere: a rule of their own speaks of them. */
 const unfound = ['unknown', 'undetermined'];
 
@@ -104,16 +107,36 @@ const table = [
     // docs/adr/0067.
     packages: ['sorted-btree'],
   },
-  { name: 'front-base', from: 'front/base/', files: ['base/', 'wire/', 'replica/api\\.ts'] },
-  ...['native', 'http', 'etcd', 'zookeeper'].map((front) => ({
-    name: `front-${front}`,
-    from: `front/${front}/`,
-    files: ['base/', 'wire/', commands, 'replica/api\\.ts', 'front/base/']
-      // The native protocol's own library is our transport: a stream of its port.
-      .concat(front === 'native' ? ['transport/api/transport\\.ts'] : [])
-      .concat(front === 'etcd' ? ['grpc/', 'http2/', 'machine/commands/byte-order\\.ts'] : []),
-    node: front === 'native' ? [] : ['[a-z0-9_/]+'],
-    packages: front === 'http' ? ['prom-client'] : [],
+  { name: 'front-base', from: 'front/base/', files: front },
+  // The native protocol's own library is our transport: a stream of its port.
+  {
+    name: 'front-native',
+    from: 'front/native/',
+    files: [...front, 'transport/api/transport\\.ts'],
+  },
+  {
+    name: 'front-http',
+    from: 'front/http/',
+    files: front,
+    node: ['http', 'net'],
+    packages: ['prom-client'],
+  },
+  {
+    name: 'front-grpc',
+    from: 'front/grpc/',
+    files: [...front, 'grpc/', 'http2/'],
+    node: ['http', 'net', 'zlib'],
+  },
+  // The APIs know neither sockets nor Node: docs/adr/0070.
+  ...['etcd', 'quorate'].map((api) => ({
+    name: `front-${api}`,
+    from: `front/${api}/`,
+    files: [
+      ...front,
+      'grpc/',
+      'front/grpc/(?:api|lock-turn)\\.ts',
+      'machine/commands/byte-order\\.ts',
+    ],
   })),
   {
     name: 'client',

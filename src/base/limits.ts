@@ -43,6 +43,12 @@ export const recordKeyBytesMax = 255;
 /** Longest idempotency key, with the name of the stream or key that it belongs to, bytes. */
 export const idempotencyKeyBytesMax = keyBytesMax + 512;
 
+/** How long an idempotency key is kept, unless its write states a time, milliseconds. */
+export const idempotencyMillisDefault = 24 * 3_600_000;
+
+/** Longest name of a lock or an election, bytes of UTF-8. */
+export const lockNameBytesMax = 255;
+
 /** Most consumer groups of all streams together. */
 export const groupsMax = 10_000;
 

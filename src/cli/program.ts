@@ -19,6 +19,7 @@ import { addGroup, addWork } from './records/group-options.js';
 import { addLog, addStream } from './records/record-options.js';
 import { addDev } from './server/dev.js';
 import { addDoctor } from './server/doctor.js';
+import { addEtcd } from './server/etcd.js';
 import { addStart } from './server/start.js';
 
 /** The parser for all commands. */
@@ -30,6 +31,7 @@ export function buildProgram(ending: Ending): Command {
   addShell(program);
   addCompletion(program);
   addDev(program, ending);
+  addEtcd(program, ending);
   return program;
 }
 

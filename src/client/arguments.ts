@@ -25,9 +25,11 @@ import {
 import {
   deliveredAtOnceMax,
   deliveriesMaxDefault,
+  idempotencyMillisDefault,
   leasesPerCommandMax,
   leaseTtlMillisDefault,
   leaseTtlMillisMax,
+  lockNameBytesMax,
   streamNameBytesMax,
 } from '../base/limits.js';
 import { nameBytesMax } from '../wire/bytes/text-limits.js';
@@ -80,7 +82,6 @@ import type {
 } from './types/key-shapes.js';
 
 /** Longest name of a lock or an election, and longest text of a policy, bytes. */
-const lockNameBytesMax = 255;
 const policyBytesMax = 4096;
 
 /** Most holders of a lock. The keys of all of them must fit one answer. */
@@ -171,7 +172,7 @@ const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);
 const once = {
   idempotencyKey: stated(line(1, 255)),
-  idempotencyMillis: optional(ttl, 24 * 3_600_000),
+  idempotencyMillis: optional(ttl, idempotencyMillisDefault),
 };
 const appendOptions = optionsOf<AppendOptions>()({ ...limits, ...appendOpOptions, ...once });
 const leaseOptions = optionsOf<LeaseOptions>()({ ...limits, ...standing, id: optional(count) });

@@ -9,59 +9,15 @@
 import { type HeaderList, headerOf } from '../http2/hpack.js';
 import type { Http2Stream, RequestReceiver } from '../http2/http2-connection.js';
 import { type GrpcError, GrpcFailure, percentEncoded, statusCode } from './grpc-status.js';
-import type { MessageOf, Writable } from './protobuf.js';
+import type { Call, ClientPath, MessageReceiver, Method, UnaryMethod } from './methods.js';
 import {
   decode,
   type Fields,
   type MessageType,
   ProtobufError,
   ProtobufWriter,
+  type Writable,
 } from './protobuf.js';
-
-/** A method with one request and one response. `handle` may throw GrpcFailure. */
-export interface UnaryMethod {
-  readonly request: MessageType;
-  readonly response: MessageType;
-  /** Answers with `call.reply` or `call.fail`, now or later. */
-  readonly handle: (request: never, call: Call<never>) => void;
-}
-
-/** Receives the messages of a client. */
-export interface MessageReceiver<T> {
-  message(value: T): void;
-  /** The client sends no more messages. */
-  ended(): void;
-  /** The call has ended early. Nothing can be sent any more. */
-  cancelled(): void;
-}
-
-/** A method in which both sides may send many messages. */
-export interface StreamMethod {
-  readonly request: MessageType;
-  readonly response: MessageType;
-  readonly open: (call: Call<never>) => MessageReceiver<never>;
-}
-
-/** A method of a service. */
-export type Method = UnaryMethod | StreamMethod;
-
-/** Describes a unary method, with the types of its messages. */
-export function unary<Q extends Fields, R extends Fields>(
-  request: MessageType<Q>,
-  response: MessageType<R>,
-  handle: (request: MessageOf<Q>, call: Call<Writable<R>>) => void,
-): UnaryMethod {
-  return { request, response, handle };
-}
-
-/** Describes a streaming method, with the types of its messages. */
-export function streaming<Q extends Fields, R extends Fields>(
-  request: MessageType<Q>,
-  response: MessageType<R>,
-  open: (call: Call<Writable<R>>) => MessageReceiver<MessageOf<Q>>,
-): StreamMethod {
-  return { request, response, open };
-}
 
 /** Options that all calls of a connection share. */
 export interface GrpcOptions {
@@ -73,8 +29,13 @@ export interface GrpcOptions {
   readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
 }
 
-/** Replies fail while more bytes than this wait for a client that does not read (CVE-2019-9517). */
+/** Large replies fail while more bytes than this wait for the client (CVE-2019-9517). Small ones,
+ * such as those of writes, are limited by the number of streams. */
 const queuedBytesMax = 64 * 1024 * 1024;
+const smallReplyBytesMax = 1024;
+
+/** While more bytes of a call wait for its client, the call receives no more messages. */
+const unreadBytesMax = 1024 * 1024;
 
 /** Size of the compression flag and the length before each message, bytes. */
 const prefixBytes = 5;
@@ -91,51 +52,37 @@ const timeoutUnits: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
-/** A call as its method sees it. `R` is the type of its response messages. */
-export interface Call<R> {
-  readonly headers: HeaderList;
-  /** The call has a status, or the client has cancelled it. */
-  readonly isOver: boolean;
-  /** Bytes of messages that wait for the client. */
-  readonly queuedBytes: number;
-  /** Calls `then` whenever messages that had to wait have been sent. */
-  onDrained(then: () => void): void;
-  /** Calls `then` when the client cancels a unary call before it is answered. */
-  onCancelled(then: () => void): void;
-  /** Sends a message. */
-  send(message: R): void;
-  /** Ends the call with success. */
-  end(): void;
-  /** Sends the only message, and ends the call. */
-  reply(message: R): void;
-  /** Ends the call with an error. */
-  fail(error: GrpcError): void;
-}
-
 /** A call over an HTTP/2 stream. */
 class GrpcCall<R> implements Call<R> {
-  readonly headers: HeaderList;
+  readonly client: ClientPath;
+  /** Null until the call has started. */
+  reader: MessageReader | null = null;
   readonly #stream: Http2Stream;
   readonly #response: MessageType;
   readonly #writer: ProtobufWriter;
   #hasHeaders = false;
+  #hasStatus = false;
+  #isPaused = false;
+  #drained: () => void = () => undefined;
+  /** The encoded parts of the coming reply. Protocol Buffers join the lists of such parts. */
+  #parts: Uint8Array[] | null = null;
   /** Called when the client cancels the call before it is answered. */
   #left: () => void = () => undefined;
 
   constructor(
     stream: Http2Stream,
-    headers: HeaderList,
+    client: ClientPath,
     response: MessageType,
     writer: ProtobufWriter,
   ) {
     this.#stream = stream;
-    this.headers = headers;
+    this.client = client;
     this.#response = response;
     this.#writer = writer;
   }
 
   get isOver(): boolean {
-    return this.#stream.isEnded;
+    return this.#hasStatus || this.#stream.isEnded;
   }
 
   get queuedBytes(): number {
@@ -143,7 +90,7 @@ class GrpcCall<R> implements Call<R> {
   }
 
   onDrained(then: () => void): void {
-    this.#stream.onDrained(then);
+    this.#drained = then;
   }
 
   onCancelled(then: () => void): void {
@@ -155,43 +102,88 @@ class GrpcCall<R> implements Call<R> {
     this.#left();
   }
 
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#regulate();
+  }
+
+  #regulate(): void {
+    const isPaused = this.#isPaused || this.queuedBytes > unreadBytesMax;
+    this.#stream.setPaused(isPaused);
+    this.reader?.setPaused(isPaused);
+  }
+
   send(message: R): void {
     if (this.isOver) return;
-    if (!this.#hasHeaders) this.#stream.respond(responseHeaders);
-    this.#hasHeaders = true;
-    const value = message as Writable<Fields>;
-    const framed = this.#writer.encode(this.#response, value, prefixBytes);
-    const length = framed.length - prefixBytes;
-    framed[0] = 0;
-    for (let i = 1; i < prefixBytes; i++) framed[i] = (length >>> (8 * (4 - i))) & 0xff;
-    this.#stream.send(framed);
+    if (!this.#hasHeaders) {
+      this.#stream.onDrained(() => {
+        this.#regulate();
+        this.#drained();
+      });
+    }
+    this.#respond();
+    this.#stream.send(this.#framed(message, 0));
+    if (this.queuedBytes > unreadBytesMax) this.#regulate();
   }
 
   end(): void {
-    if (!this.#hasHeaders) this.#stream.respond(responseHeaders);
-    this.#hasHeaders = true;
+    if (this.isOver) return;
+    this.#hasStatus = true;
+    this.#respond();
     this.#stream.end(['grpc-status', '0']);
   }
 
+  addToReply(part: R): void {
+    this.#parts ??= [];
+    this.#parts.push(this.#writer.encode(this.#response, part as Writable<Fields>));
+  }
+
   reply(message: R): void {
-    if (this.#stream.connectionQueuedBytes > queuedBytesMax) {
+    if (this.isOver) return;
+    const partsBytes = this.#parts?.reduce((sum, { length }) => sum + length, 0) ?? 0;
+    const framed = this.#framed(message, partsBytes);
+    const isLarge = framed.length + partsBytes > smallReplyBytesMax;
+    if (isLarge && this.#stream.connectionQueuedBytes > queuedBytesMax) {
       this.fail({ code: statusCode.resourceExhausted, message: 'too many responses are waiting' });
       return;
     }
-    this.send(message);
+    this.#respond();
+    if (this.#parts === null) this.#stream.send(framed);
+    else {
+      const all = [framed.subarray(0, prefixBytes), ...this.#parts, framed.subarray(prefixBytes)];
+      for (const bytes of all) if (bytes.length > 0) this.#stream.send(bytes);
+    }
     this.end();
   }
 
-  fail({ code, message }: GrpcError): void {
+  fail({ code, message, details = {} }: GrpcError): void {
+    if (this.isOver) return;
+    this.#hasStatus = true;
     const status = ['grpc-status', String(code), 'grpc-message', percentEncoded(message)];
+    status.push(...Object.entries(details).flat());
     if (this.#hasHeaders) this.#stream.end(status);
     else this.#stream.respond([...responseHeaders, ...status], true);
+  }
+
+  #respond(): void {
+    if (!this.#hasHeaders) this.#stream.respond(responseHeaders);
+    this.#hasHeaders = true;
+  }
+
+  /** A message after its prefix. @param moreBytes what else the prefix counts */
+  #framed(message: R, moreBytes: number): Uint8Array {
+    const framed = this.#writer.encode(this.#response, message as Writable<Fields>, prefixBytes);
+    const length = framed.length - prefixBytes + moreBytes;
+    framed[0] = 0;
+    for (let i = 1; i < prefixBytes; i++) framed[i] = (length >>> (8 * (4 - i))) & 0xff;
+    return framed;
   }
 }
 
 /** The calls of one connection. */
 export class GrpcCalls {
   readonly #options: GrpcOptions;
+  readonly #client: ClientPath;
   readonly #writer = new ProtobufWriter();
   /** Open calls with a time limit: when each expires, by the time of `tick`, and its receiver. */
   readonly #deadlines = new Map<
@@ -202,8 +194,9 @@ export class GrpcCalls {
   /** Open calls that are to end when there is no leader (`hasleader`), and their receivers. */
   readonly #needLeader = new Map<GrpcCall<never>, MessageReceiver<never>>();
 
-  constructor(options: GrpcOptions) {
+  constructor(options: GrpcOptions, client: ClientPath) {
     this.#options = options;
+    this.#client = client;
   }
 
   /** Serves a request with the content type of gRPC. */
@@ -211,14 +204,14 @@ export class GrpcCalls {
     const path = headerOf(headers, ':path') ?? '';
     const method = this.#options.methodAt(path);
     const type = method?.response as MessageType;
-    const call = new GrpcCall<never>(stream, headers, type, this.#writer);
+    const call = new GrpcCall<never>(stream, this.#client, type, this.#writer);
     const encoding = headerOf(headers, 'grpc-encoding') ?? 'identity';
     if (method === undefined) call.fail(unknownMethod(path));
     else if (encoding !== 'identity' && encoding !== 'gzip') {
       const name = encoding.slice(0, textCharsMax);
       const message = `Decompressor is not installed for grpc-encoding "${name}"`;
       call.fail({ code: statusCode.unimplemented, message });
-    } else return this.#start(call, method, isLast);
+    } else return this.#start(call, method, headers, isLast);
     return ignored;
   }
 
@@ -246,15 +239,21 @@ export class GrpcCalls {
     }
   }
 
-  #start(call: GrpcCall<never>, method: Method, isLast: boolean): RequestReceiver {
-    const timeout = timeoutOf(call.headers);
+  #start(
+    call: GrpcCall<never>,
+    method: Method,
+    headers: HeaderList,
+    isLast: boolean,
+  ): RequestReceiver {
+    const timeout = timeoutOf(headers);
     const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);
     const atMillis = this.#nowMillis + (timeout ?? 0);
     if (timeout !== null) this.#deadlines.set(call, { atMillis, receiver });
-    if ('open' in method && headerOf(call.headers, 'hasleader') === 'true') {
+    if ('open' in method && headerOf(headers, 'hasleader') === 'true') {
       this.#needLeader.set(call, receiver);
     }
     const messages = new MessageReader(this.#options, method.request, call, receiver);
+    call.reader = messages;
     if (isLast) messages.data(new Uint8Array(0), true);
     return messages;
   }
@@ -293,12 +292,7 @@ function unaryReceiver(method: UnaryMethod, call: GrpcCall<never>): MessageRecei
         call.fail({ code: statusCode.internal, message });
         return;
       }
-      try {
-        method.handle(request as never, call);
-      } catch (error) {
-        if (!(error instanceof GrpcFailure)) throw error;
-        call.fail(error.error);
-      }
+      method.handle(request as never, call);
     },
     cancelled: () => call.cancelled(),
   };
@@ -313,6 +307,10 @@ class MessageReader implements RequestReceiver {
   /** The received bytes that are not processed yet. */
   #parts: Uint8Array[] = [];
   #length = 0;
+  /** The last bytes have arrived, and the receiver does not know it yet. */
+  #isComplete = false;
+  #isPaused = false;
+  #isReading = false;
 
   constructor(
     options: GrpcOptions,
@@ -331,11 +329,33 @@ class MessageReader implements RequestReceiver {
     if (bytes.length > 0) {
       this.#parts.push(bytes);
       this.#length += bytes.length;
-      this.#read();
     }
-    if (!isLast || this.#call.isOver) return;
-    if (this.#length === 0) this.#receiver.ended();
-    else this.#fail(statusCode.internal, 'the last message is cut off');
+    this.#isComplete = isLast;
+    this.#deliver();
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#deliver();
+  }
+
+  #deliver(): void {
+    // A receiver may pause and resume while it handles a message.
+    if (this.#isReading) return;
+    this.#isReading = true;
+    try {
+      this.#read();
+      if (!this.#isComplete || this.#isPaused || this.#call.isOver) return;
+      this.#isComplete = false;
+      if (this.#length === 0) this.#receiver.ended();
+      else this.#fail(statusCode.internal, 'the last message is cut off');
+    } catch (error) {
+      if (!(error instanceof GrpcFailure)) throw error;
+      this.#call.fail(error.error);
+      this.#receiver.cancelled();
+    } finally {
+      this.#isReading = false;
+    }
   }
 
   cancelled(): void {
@@ -344,7 +364,7 @@ class MessageReader implements RequestReceiver {
   }
 
   #read(): void {
-    while (this.#length >= prefixBytes && !this.#call.isOver) {
+    while (this.#length >= prefixBytes && !this.#isPaused && !this.#call.isOver) {
       const first = this.#parts[0] as Uint8Array;
       const start = first.length >= prefixBytes ? first : this.#joined();
       const length = messageLength(start);

@@ -15,6 +15,7 @@ export const statusCode = {
   permissionDenied: 7,
   resourceExhausted: 8,
   failedPrecondition: 9,
+  aborted: 10,
   outOfRange: 11,
   unimplemented: 12,
   internal: 13,
@@ -27,6 +28,8 @@ export const statusCode = {
 export interface GrpcError {
   readonly code: number;
   readonly message: string;
+  /** Details for programs, as ASCII text. They are trailers in gRPC, and fields in JSON. */
+  readonly details?: Readonly<Record<string, string>>;
 }
 
 /** An error that a handler throws before it has answered. */

@@ -116,9 +116,9 @@ export class Http2Stream {
     this.#sender.end(this.#out, trailers);
   }
 
-  /** Ends the stream with an error. @param code one of `errorCode` */
-  reset(code: number): void {
-    this.#connection.reset(this.#out.id, code);
+  /** While a stream is paused, the client may only send the rest of its window. */
+  setPaused(isPaused: boolean): void {
+    this.#connection.setPaused(this.#out.id, isPaused);
   }
 }
 
@@ -130,6 +130,7 @@ interface OpenStream {
   bodyBytesLeft: number | null;
   /** Bytes received since the last window update. */
   received: number;
+  isPaused: boolean;
   /** The client has sent everything. */
   isComplete: boolean;
 }
@@ -228,6 +229,14 @@ export class Http2Connection {
       receiver?.cancelled();
     }
     this.#streams.clear();
+  }
+
+  /** See `Http2Stream.setPaused`. */
+  setPaused(id: number, isPaused: boolean): void {
+    const stream = this.#streams.get(id);
+    if (stream === undefined || stream.isComplete) return;
+    stream.isPaused = isPaused;
+    this.#widen(stream);
   }
 
   /** Ends a stream with an error. */
@@ -344,10 +353,7 @@ export class Http2Connection {
       this.#refuse(id, errorCode.flowControl);
       return;
     }
-    if (stream.received >= streamWindow / 2 && !isLast) {
-      this.#sender.frame(frameType.windowUpdate, 0, id, u32(stream.received));
-      stream.received = 0;
-    }
+    if (!isLast) this.#widen(stream);
     if (stream.bodyBytesLeft !== null) {
       stream.bodyBytesLeft -= body.length;
       if (stream.bodyBytesLeft < 0 || (isLast && stream.bodyBytesLeft > 0)) {
@@ -356,6 +362,12 @@ export class Http2Connection {
       }
     }
     this.#deliver(stream, body, isLast);
+  }
+
+  #widen(stream: OpenStream): void {
+    if (stream.received < streamWindow / 2 || stream.isPaused) return;
+    this.#sender.frame(frameType.windowUpdate, 0, stream.out.id, u32(stream.received));
+    stream.received = 0;
   }
 
   #deliver(stream: OpenStream, body: Uint8Array, isLast: boolean): void {
@@ -416,6 +428,7 @@ export class Http2Connection {
       openedMillis: this.#nowMillis,
       bodyBytesLeft: null,
       received: 0,
+      isPaused: false,
       isComplete: isLast,
     };
     this.#streams.set(id, stream);

@@ -6,6 +6,7 @@
  */
 
 import type { ErrorInfo } from '../base/errors.js';
+import type { Usage } from '../base/usage.js';
 import type { Reply, StreamState } from '../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
 import type { RangeOp, RangeResult, TxnOp, TxnResult } from '../machine/commands/key-commands.js';
@@ -235,6 +236,8 @@ export interface ReplicaApi {
   /** Creates the key watches of one client. They report changes as this server applies them. */
   watches(listener: WatchListener): ClientWatches;
   status(): ClusterStatus;
+  /** How much of each limit of this member is used. */
+  usages(): readonly Usage[];
   /** This server is in no cluster, and only waits for founding members that are not started yet.
    * Tools that start servers one after the other must then start the next one. */
   readonly isEarly: boolean;

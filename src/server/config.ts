@@ -21,9 +21,10 @@ import { logFormats, logLevels, modes } from './choices.js';
 import { exposureFault } from './process/exposure.js';
 import { readSecretFile } from './secret-file.js';
 
-/** Default ports: for servers and clients, and for Prometheus. */
+/** Default ports: for servers and clients, for Prometheus, and of etcd. */
 const portDefault = 5555;
 const metricsPortDefault = 9464;
+const etcdPort = 2379;
 
 /** A checked server configuration. Times are milliseconds. */
 export interface ServerConfig {
@@ -58,7 +59,20 @@ export interface ServerConfig {
   readonly mdns: boolean;
   /** Address for metrics, health and status over HTTP, open to all. @default null: none */
   readonly metricsListen: { readonly host: string; readonly port: number } | null;
-  /** An additional front end; has no effect yet, but may log a warning. @default null */
+  /** More addresses for gRPC and JSON, `host:port`, such as etcd's port 2379. @default none */
+  readonly etcdListen: readonly string[];
+  /** Host names that HTTP requests may use, besides those in `listen` and `advertise`.
+   * @default none */
+  readonly allowHost: readonly string[];
+  /** PEM files with the certificate and key for gRPC and JSON over TLS. @default null: no TLS */
+  readonly certFile: string | null;
+  readonly keyFile: string | null;
+  /** PEM file with the authorities for clients of gRPC and JSON. Each client then needs a
+   * certificate of one of them. @default null: clients need none */
+  readonly trustedCaFile: string | null;
+  /** Time between progress reports for etcd's watches that ask for them. @default 600,000 */
+  readonly watchProgressNotifyInterval: number;
+  /** A protocol that must be served. It has no other effect, as all are on. @default null */
   readonly mode: string | null;
   /** Create a cluster: at once without peers, else if none of them is in one. @default false */
   readonly leader: boolean;
@@ -192,6 +206,16 @@ const settings: readonly Setting[] = [
     fallback: null,
     read: (raw) => address(String(raw), metricsPortDefault),
   },
+  {
+    name: 'etcdListen',
+    fallback: [],
+    read: listOf((one) => formatAddress(address(one, etcdPort))),
+  },
+  { name: 'allowHost', fallback: [], read: listOf(text('a host name', /^[\w.-]{1,253}$/)) },
+  { name: 'certFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'trustedCaFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'watchProgressNotifyInterval', fallback: 600_000, read: whole(100, 86_400_000) },
   { name: 'mode', fallback: null, read: oneOf(modes) },
   { name: 'leader', fallback: false, read: yesOrNo },
   { name: 'electionTimeoutMin', fallback: 300, read: whole(10, 600_000) },
@@ -303,6 +327,10 @@ function crossFaults(config: ServerConfig): string[] {
   if ((config.backupEvery === null) !== (config.backupDir === null)) {
     faults.push('backups need both backup-every (such as 6h) and backup-dir');
   }
+  const { certFile, keyFile, trustedCaFile } = config;
+  if ((certFile ?? keyFile ?? trustedCaFile) !== null && (certFile === null || keyFile === null)) {
+    faults.push('TLS needs both cert-file and key-file');
+  }
   if (config.voters % 2 === 0) faults.push(`voters (${config.voters}) should be odd`);
   if ((config.expect ?? 1) > 1) {
     if (config.leader) {
@@ -386,6 +414,14 @@ function yesOrNo(raw: unknown): boolean {
   if (['true', '1', 'yes', 'on'].includes(value)) return true;
   if (['false', '0', 'no', 'off'].includes(value)) return false;
   throw new Error(`"${String(raw)}" is neither yes nor no (1 or 0)`);
+}
+
+/** A list, or text with commas. */
+function listOf(read: (one: string) => string): (raw: unknown) => readonly string[] {
+  return (raw) =>
+    String(raw)
+      .split(',')
+      .map((one) => read(one.trim()));
 }
 
 function addresses(raw: unknown): readonly string[] {

@@ -9,7 +9,7 @@ import type { Log } from '../base/log.js';
 import { Rng } from '../base/rng.js';
 import type { Usage } from '../base/usage.js';
 import type { Front } from '../front/base/front.js';
-import { EtcdFront } from '../front/etcd/etcd-front.js';
+import { GrpcFront } from '../front/grpc/grpc-front.js';
 import { HttpFront } from '../front/http/http-front.js';
 import { NativeFront } from '../front/native/native-front.js';
 import { machineVersions } from '../machine/versions.js';
@@ -23,8 +23,9 @@ import { peerIdOfKey } from '../transport/api/peer-key.js';
 import { createSigner } from '../transport/api/signer.js';
 import type { ClientDialer, ClientStream } from '../transport/api/transport.js';
 import { createClientDialer } from '../transport/clients/client-dialer.js';
+import type { Certificates } from '../transport/clients/http-access.js';
 import { createTransport } from '../transport/peers/libp2p-transport.js';
-import type { Address } from '../wire/bytes/addresses.js';
+import { type Address, hostOf, portOf } from '../wire/bytes/addresses.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
@@ -34,6 +35,7 @@ import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
 import { markRanTwice } from './folder/ran-twice.js';
 import { repairFolder, seedsOf } from './folder/repair.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
+import { apisOf, hostNamesOf, readCertificates } from './http-settings.js';
 import { LocalDialer } from './local-dialer.js';
 import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
@@ -103,6 +105,7 @@ export async function startServer(
   config: ServerConfig,
   surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
+  const certificates = readCertificates(config);
   const folder = await openDataFolder(
     {
       path: config.data,
@@ -114,11 +117,8 @@ export async function startServer(
   );
   const { log } = surroundings;
   const sockets = socketsMax(log);
-  const { recordBytesMax } = config;
-  const native = new NativeFront({ recordBytesMax }, { clock: nodeClock, log });
-  const http = new HttpFront({ log, usages: () => server.usages() });
-  const etcd = new EtcdFront({ clock: nodeClock, log });
-  const fronts = { native, etcd, all: [native, http, etcd] };
+  const fronts = createFronts(config, log, () => server.usages());
+  const { http } = fronts;
   const fault = (): string | null => server.fault;
   let { secretFile } = config;
   const own = { log, server: () => server, secretFile: () => secretFile };
@@ -127,7 +127,7 @@ export async function startServer(
   const server: Supervisor = new Supervisor({
     peerId: () => peerIdOfKey(folder.identity.privateKey),
     build: (others) => {
-      const given = { ...surroundings, sockets, fronts, fault, backupAt };
+      const given = { ...surroundings, sockets, certificates, fronts, fault, backupAt };
       return new RunningServer(config, folder, others, given);
     },
     setAside: async () => {
@@ -163,15 +163,21 @@ export async function startServer(
   });
 }
 
+function createFronts(config: ServerConfig, log: Log, usages: () => readonly Usage[]) {
+  const shared = { clock: nodeClock, log, hostNames: hostNamesOf(config) };
+  const native = new NativeFront({ recordBytesMax: config.recordBytesMax }, shared);
+  const http = new HttpFront({ ...shared, usages });
+  const grpc = new GrpcFront({ ...shared, apis: (backend) => apisOf(config, backend) });
+  const all: readonly Front[] = [native, http, grpc];
+  return { native, http, grpc, all };
+}
+
 /** What each run gets, besides the data folder. */
 interface RunSurroundings extends ServerSurroundings {
   readonly sockets: number;
+  readonly certificates: Certificates | null;
   /** Shared by all runs. */
-  readonly fronts: {
-    readonly native: NativeFront;
-    readonly etcd: EtcdFront;
-    readonly all: readonly Front[];
-  };
+  readonly fronts: ReturnType<typeof createFronts>;
   readonly fault: () => string | null;
   readonly backupAt: (() => number) | undefined;
 }
@@ -224,7 +230,7 @@ class RunningServer implements ServerRun {
     const gossipRng = new Rng(randomInt(2 ** 47));
     const loopDelayMillis = (): number => this.#loopDelay.millis();
     const run = randomHex(runIdBytes);
-    this.#transport = this.#network(surroundings.sockets, { seed: rng.uint32(), run: run });
+    this.#transport = this.#network(surroundings, { seed: rng.uint32(), run: run });
     const copies = this.#copyDetector();
     this.#replica = new Replica(
       {
@@ -265,18 +271,26 @@ class RunningServer implements ServerRun {
     for (const front of this.#fronts.all) front.serve(this.#replica);
   }
 
-  #network(socketsMax: number, chance: { readonly seed: number; readonly run: string }) {
+  #network(
+    { sockets: socketsMax, certificates }: RunSurroundings,
+    chance: { readonly seed: number; readonly run: string },
+  ) {
     const { host, port, advertise, mdns, secret, cluster: clusterName } = this.#config;
     const { privateKey } = this.#folder.identity;
+    const http = { certificates, httpListen: this.#httpListen };
     return createTransport(
-      { privateKey, host, port, advertise, mdns, clusterName, secret, socketsMax },
+      { privateKey, host, port, advertise, mdns, clusterName, secret, socketsMax, ...http },
       {
         clock: nodeClock,
         log: this.#log,
-        http: (socket) => this.#fronts.etcd.accept(socket),
+        http: (socket, client) => this.#fronts.grpc.accept(socket, client),
         ...chance,
       },
     );
+  }
+
+  get #httpListen(): readonly Address[] {
+    return this.#config.etcdListen.map((one) => ({ host: hostOf(one), port: portOf(one) }));
   }
 
   #copyDetector(): CopyDetector {
@@ -329,7 +343,7 @@ class RunningServer implements ServerRun {
     // No cluster can find a server whose port changes at each start, unless mDNS announces it.
     const isUnknown = port === 0 && !mdns;
     if (this.#createsAlone && (leader || isUnknown)) {
-      await checkPort(host, port);
+      for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
       return this.#replica.start(await this.#found());
     }
     this.#folder.prepareLog();

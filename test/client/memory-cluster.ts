@@ -330,6 +330,7 @@ export class MemoryCluster implements ClientDialer {
       },
       memberId: 1,
       term: 1,
+      usages: () => [],
       get revision() {
         return machine.revision;
       },

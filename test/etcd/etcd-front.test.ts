@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as messages from '../../src/front/etcd/etcd-messages.js';
+import type { Writable } from '../../src/grpc/protobuf.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { EtcdClient } from './etcd-client.js';
@@ -33,7 +34,8 @@ const test = suite<Context>('etcd');
 test.before(async (context) => {
   context.folder = mkdtempSync(join(tmpdir(), 'quorate-etcd-'));
   const data = join(context.folder, 'data');
-  context.server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+  const settings = { watchProgressNotifyInterval: 100, allowHost: ['Allowed.example'] };
+  context.server = await createServer({ listen: '127.0.0.1:0', data, mdns: false, ...settings });
   context.address = context.server.addresses[0] as string;
   context.client = new EtcdClient(context.address);
 });
@@ -54,17 +56,36 @@ test('a key is written and read, and the header tells the revision', async ({ cl
   assert.is(answers[0]?.kvs[0]?.mod_revision, revision);
 });
 
-test('a range that does not fit one answer fails, unless the client looks at `more`', async ({
-  client,
-}) => {
+test('a range of any size comes whole, and shows one revision', async ({ client, address }) => {
   const value = new Uint8Array(1_000_000);
-  for (const name of 'vwxyz') {
-    assert.is((await client.call('KV/Put', put, { key: bytes(`big/${name}`), value })).code, 0);
-  }
+  const write = (name: string) => client.call('KV/Put', put, { key: bytes(`big/${name}`), value });
+  for (const name of 'abcdefghij') await write(name);
   const all = { key: bytes('big/'), range_end: bytes('big0') };
-  assert.is((await client.call('KV/Range', range, all)).code, 8);
-  const { messages: some } = await client.call('KV/Range', range, { ...all, limit: 5 });
-  assert.equal([some[0]?.kvs.length, some[0]?.more], [4, true]);
+  const read = async (request: Writable<typeof messages.RangeRequest.fields>): Promise<string> => {
+    const [answer] = (await client.call('KV/Range', range, { ...all, ...request })).messages;
+    const names = answer?.kvs.map(({ key }) => textOf(key).slice(4)).join('');
+    const isOld = answer?.kvs.every((kv) => kv.mod_revision <= (answer.header?.revision ?? 0));
+    return `${names} ${answer?.count} ${answer?.more} ${isOld}`;
+  };
+  let isReading = true;
+  const writer = (async () => {
+    while (isReading) await client.call('KV/Put', put, { key: bytes('big/j') });
+  })();
+  const answers = await Promise.all([{}, { limit: 9 }, { limit: 6, sort_order: 2 }].map(read));
+  isReading = false;
+  await writer;
+  assert.equal(answers, [
+    'abcdefghij 10 false true',
+    'abcdefghi 10 true true',
+    'jihgfe 10 true true',
+  ]);
+  const asJson = await json(address, '/v3/kv/range?text', { key: 'big/', range_end: 'big0' });
+  assert.is(JSON.parse(asJson.body).kvs.length, 10);
+  // These cannot be read in pages. They must not look complete.
+  assert.is((await client.call('KV/Range', range, { ...all, sort_target: 3 })).code, 8);
+  const txn = [messages.TxnRequest, messages.TxnResponse] as const;
+  const success = [{ request_range: all }];
+  assert.is((await client.call('KV/Txn', txn, { success } as object)).code, 8);
 });
 
 test('errors have the codes and texts of etcd', async ({ client }) => {
@@ -134,17 +155,62 @@ test('a watch sends each revision as a whole, and ends when its start was compac
 });
 
 test('progress is reported only when all watches have begun', async ({ client }) => {
+  const write = async (): Promise<number> => {
+    const { messages: answers } = await client.call('KV/Put', put, { key: bytes('other') });
+    return answers[0]?.header?.revision ?? 0;
+  };
   const call = client.open('Watch/Watch', watch);
-  call.send({ create_request: { key: bytes('p') } });
+  call.send({ create_request: { key: bytes('p'), start_revision: (await write()) + 1 } });
   await call.next();
   call.send({ progress_request: {} });
-  const { messages: answers } = await client.call('KV/Put', put, { key: bytes('other') });
+  const revision = await write();
   call.send({ progress_request: {} });
   const progress = await call.next();
   // The first request came before the start of the watch, and has no answer.
-  assert.is(progress?.watch_id, -1);
-  assert.is(progress?.header?.revision, answers[0]?.header?.revision);
+  assert.equal([progress?.watch_id, progress?.header?.revision], [-1, revision]);
+  call.send({ create_request: { key: bytes('p'), start_revision: -1 } });
+  assert.match((await call.next())?.cancel_reason ?? '', 'has been compacted');
   call.close();
+});
+
+test('watches that ask for it get regular reports, never beyond their events', async ({
+  client,
+}) => {
+  const call = client.open('Watch/Watch', watch);
+  call.send({ create_request: { key: bytes('q') } });
+  call.send({ create_request: { key: bytes('q'), progress_notify: true } });
+  await call.next();
+  const revision = (await call.next())?.header?.revision ?? 0;
+  const shown = async (): Promise<string> => {
+    const { watch_id, header, events = [] } = (await call.next()) ?? {};
+    return `${watch_id} at ${(header?.revision ?? 0) - revision}: ${events.length}`;
+  };
+  assert.is(await shown(), '1 at 0: 0');
+  await client.call('KV/Put', put, { key: bytes('q') });
+  const later: string[] = [];
+  while (later.length < 3) later.push(...[await shown()].filter((one) => one !== '1 at 0: 0'));
+  assert.equal([later.slice(0, 2).sort(), later[2]].flat(), [
+    '0 at 1: 1',
+    '1 at 1: 1',
+    '1 at 1: 0',
+  ]);
+  call.close();
+});
+
+test('status, health and the state of authentication are those of a healthy etcd', async ({
+  address,
+}) => {
+  const post = async (path: string) => JSON.parse((await json(address, `/v3/${path}`, {})).body);
+  const { dbSize, dbSizeQuota, leader, header } = await post('maintenance/status');
+  assert.ok(Number(dbSize) > 1_000_000 && Number(dbSizeQuota) > Number(dbSize));
+  assert.is(leader, header.member_id);
+  assert.is((await post('maintenance/alarm')).alarms, undefined);
+  assert.is((await post('auth/status')).enabled, undefined);
+  assert.is((await post('auth/authenticate')).message, 'etcdserver: authentication is not enabled');
+  assert.is((await post('cluster/member/remove')).message, 'etcdserver: member not found');
+  for (const page of ['livez', 'readyz', 'health', 'version']) {
+    assert.is((await fetch(`http://${address}/${page}`)).status, 200, page);
+  }
 });
 
 test('leases are granted, renewed and revoked with their keys', async ({ client }) => {
@@ -215,6 +281,10 @@ test('the JSON gateway answers curl, and no page of another origin', async ({ ad
   assert.is(page.status, 403);
   const rebound = await json(address, '/v3/kv/range', { key }, { host: 'example.com' });
   assert.is(rebound.status, 403);
+  for (const host of ['allowed.example:80', '[::1]:5555', 'localhost']) {
+    const own = await json(address, '/v3/kv/range', { key }, { host, origin: `http://${host}` });
+    assert.is(own.status, 200, host);
+  }
   // The address of an image in a page: browsers send no Origin with it.
   assert.is((await fetch(`http://${address}/v3/lease/grant`)).status, 501);
 });

@@ -5,15 +5,9 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import {
-  type Call,
-  GrpcCalls,
-  isGrpc,
-  type Method,
-  streaming,
-  unary,
-} from '../../src/grpc/grpc-calls.js';
+import { GrpcCalls, isGrpc } from '../../src/grpc/grpc-calls.js';
 import { GrpcFailure, percentEncoded } from '../../src/grpc/grpc-status.js';
+import { type Call, type Method, streaming, unary } from '../../src/grpc/methods.js';
 import {
   decode,
   int,
@@ -52,17 +46,20 @@ const methods: Readonly<Record<string, Method>> = {
   })),
 };
 
-const calls = new GrpcCalls({
-  methodAt: (path) => methods[path],
-  messageBytesMax: 1000,
-  gunzip: (bytes, maxOutputLength) => {
-    try {
-      return gunzipSync(bytes, { maxOutputLength });
-    } catch {
-      return null;
-    }
+const calls = new GrpcCalls(
+  {
+    methodAt: (path) => methods[path],
+    messageBytesMax: 1000,
+    gunzip: (bytes, maxOutputLength) => {
+      try {
+        return gunzipSync(bytes, { maxOutputLength });
+      } catch {
+        return null;
+      }
+    },
   },
-});
+  { isOnThisHost: true, usesTls: false },
+);
 
 /** A peer whose requests go to `calls`. */
 function connect(): Http2Peer {

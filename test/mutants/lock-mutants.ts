@@ -13,7 +13,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'fence-left-at-home',
     traps: [],
-    file: 'src/client/calls/key-calls.ts',
+    file: 'src/machine/commands/built-commands.ts',
     from: 'if (fence === undefined) return op;',
     to: 'if (fence === undefined || fence.createRevision > 0) return op;',
     killer: { file: locksTest, test: 'an old holder has lost it before another has it' },

@@ -16,6 +16,7 @@ import { connectMutants } from './connect-mutants.js';
 import { distanceMutants } from './distance-mutants.js';
 import { electionMutants } from './election-mutants.js';
 import { entityMutants } from './entity-mutants.js';
+import { frontMutants } from './front-mutants.js';
 import { gossipMutants } from './gossip-mutants.js';
 import { integrityMutants } from './integrity-mutants.js';
 import { keyMutants } from './key-mutants.js';
@@ -67,4 +68,5 @@ export const mutants: readonly Mutant[] = [
   ...argumentMutants,
   ...processMutants,
   ...connectMutants,
+  ...frontMutants,
 ];

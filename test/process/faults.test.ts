@@ -21,7 +21,7 @@ test('flags win over the environment, the environment over the file', async () =
   const servers = new Servers();
   try {
     const file = path.join(servers.folder, 'server.yaml');
-    fs.writeFileSync(file, 'id: by-file\ncluster: by-file\nlog-level: error\nmode: grpc\n');
+    fs.writeFileSync(file, 'id: by-file\ncluster: by-file\nlog-level: error\nmode: zookeeper\n');
     const server = await servers.place('by-flag');
     const environment = { QUORATE_CLUSTER: 'by-environment', QUORATE_LOG_LEVEL: 'error' };
     await server.start({ flags: ['--config', file, '--log-level', 'info'], environment });
@@ -29,9 +29,9 @@ test('flags win over the environment, the environment over the file', async () =
     assert.is(listening['name'], 'by-flag');
     assert.is(listening['cluster'], 'by-environment');
     // MODE is accepted: one line, and it goes on.
-    const reported = server.lines.filter(({ msg }) => msg.includes('MODE=grpc'));
+    const reported = server.lines.filter(({ msg }) => msg.includes('MODE=zookeeper'));
     assert.is(reported.length, 1);
-    assert.match(String(reported[0]?.msg), /no grpc front end yet; serving the native protocol/);
+    assert.match(String(reported[0]?.msg), /protocol is not served yet/);
     const client = await servers.client();
     assert.is((await client.append('served')).seq, 1);
   } finally {

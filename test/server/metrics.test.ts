@@ -161,7 +161,7 @@ test('a new member is ready only once its old self is replaced', async () => {
   let members = [member(1, 'dead'), member(9, 'alive')];
   const status = (): ClusterStatus => ({ leader, self, members }) as unknown as ClusterStatus;
   const log = new CollectedLog();
-  const front = new HttpFront({ log, usages: () => [] });
+  const front = new HttpFront({ log, usages: () => [], hostNames: [] });
   front.serve({ status, isEarly: false } as unknown as ReplicaApi);
   await front.listen({ host: '127.0.0.1', port: 0 });
   const pages = pagesOf(log);
@@ -183,7 +183,7 @@ test('a page that cannot be made costs that page alone', async () => {
   const status = (): never => {
     throw new Error('broken');
   };
-  const front = new HttpFront({ log, usages: () => [] });
+  const front = new HttpFront({ log, usages: () => [], hostNames: [] });
   front.serve({ status } as unknown as ReplicaApi);
   await front.listen({ host: '127.0.0.1', port: 0 });
   const pages = pagesOf(log);

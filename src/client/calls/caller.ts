@@ -7,9 +7,7 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
-import type { Command } from '../../machine/commands/commands.js';
-import type { WriteOp } from '../../machine/commands/key-commands.js';
-import type { SessionTag } from '../../machine/commands/session-tag.js';
+import { type Order, withTag } from '../../machine/commands/built-commands.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { ClientReply } from '../../wire/client/client-messages.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
@@ -120,19 +118,6 @@ export function strange(what: string): QuorateError {
   return new QuorateError('BAD_REQUEST', message);
 }
 
-/** A command that belongs to a session. */
-type Tagged = Extract<Command, { readonly tag: SessionTag | null }>;
-
-/** A command without its session tag. */
-export type Order = Tagged extends infer Each
-  ? Each extends Tagged
-    ? Omit<Each, 'tag'>
-    : never
-  : never;
-
-/** Placeholder for the tag that a command gets when it is sent. */
-const tag: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
-
 /** Encodes a command, with room for its session tag. @throws QuorateError TOO_LARGE */
 function orderBytes(order: Order): Uint8Array {
   try {
@@ -142,36 +127,4 @@ function orderBytes(order: Order): Uint8Array {
     if (!(error instanceof WireError)) throw error;
     throw new QuorateError('TOO_LARGE', `the write cannot be sent: ${error.message}`);
   }
-}
-
-function withTag(order: Order): Tagged {
-  if (order.op !== 'put' || order.sequential || order.ttlMillis !== undefined)
-    return { ...order, tag };
-  // Most writes are puts, and a spread takes longer than their encoding.
-  const { key, value, lease, prevKv } = order;
-  return { op: 'put', tag, key, value, lease, prevKv };
-}
-
-/** The checked options that make a write idempotent. */
-interface Once {
-  readonly idempotencyKey: string | undefined;
-  readonly idempotencyMillis: number;
-}
-
-/**
- * Applies the idempotency key of a write, if it has one.
- * @param call the kind of write, and `target` its stream or key. An idempotency key only counts
- *   among writes with the same ones, so the stored reply always fits the call.
- */
-export function once(
-  write: WriteOp,
-  { idempotencyKey, idempotencyMillis: ttlMillis }: Once,
-  call: string,
-  target: string | Uint8Array,
-): Order {
-  if (idempotencyKey === undefined) return write;
-  const isText = typeof target === 'string';
-  const head = new TextEncoder().encode(`${call}\n${idempotencyKey}\n${isText ? target : ''}`);
-  const key = isText ? head : Uint8Array.of(...head, ...target);
-  return { op: 'writeOnce', key, ttlMillis, write };
 }

@@ -12,12 +12,12 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
+import { Queue } from '../../base/queue.js';
 import type { Consume, GroupName, RecordRetry } from '../../machine/commands/group-commands.js';
 import type { KeyOp } from '../../machine/commands/key-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { jobTakes } from '../arguments.js';
 import { isFinal } from '../link/routing.js';
-import { Queue } from '../support/queue.js';
 import type { Job, JobHandler, RetryOptions } from '../types/group-shapes.js';
 import type { KeyAction } from '../types/key-shapes.js';
 import type { Lease } from './lease.js';

@@ -6,21 +6,25 @@
 import { QuorateError } from '../../base/errors.js';
 import { txnOpsMax } from '../../base/limits.js';
 import {
+  conditional,
+  fenced,
+  fenceLost,
+  once,
+  restOf,
+  resultOf,
+} from '../../machine/commands/built-commands.js';
+import {
   type AddResult,
   type Claim,
-  type DeleteRangeOp,
   type DeleteRangeResult,
   isReadOnly,
   type KeyOp,
-  type KeyResult,
   type KeyValue,
-  type PutOp,
   type PutResult as PutOutcome,
   type RangeOp,
   sequentialKey,
   type TxnOp,
   type TxnResult,
-  type WriteOp,
 } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
 import { takes } from '../arguments.js';
@@ -48,9 +52,9 @@ import type {
   Watch,
   WatchOptions,
 } from '../types/key-shapes.js';
-import { type CallLimits, once, strange } from './caller.js';
+import { type CallLimits, strange } from './caller.js';
 import { InitialWatch, type WatchedKeys } from './initial-watch.js';
-import { addOp, anyRange, putOp, rangeOp, restOf, watchRequest } from './key-ops.js';
+import { addOp, anyRange, putOp, rangeOp, watchRequest } from './key-ops.js';
 import { liveMapOf } from './live-map.js';
 import { StreamCalls } from './stream-calls.js';
 
@@ -241,32 +245,7 @@ export abstract class KeyCalls extends StreamCalls {
   }
 }
 
-/** The write, done only if the key has the expected mod revision; undefined: always. */
-function conditional(
-  op: PutOp | DeleteRangeOp,
-  expected: number | undefined,
-): PutOp | DeleteRangeOp | TxnOp {
-  if (expected === undefined) return op;
-  if (op.op === 'deleteRange' && op.end !== null) {
-    const message =
-      'expectedModRevision is for a single key; a transaction has conditions for more';
-    throw new QuorateError('BAD_REQUEST', message);
-  }
-  const target = { of: 'mod', number: expected } as const;
-  const compare = { key: op.key, end: null, relation: '=', target } as const;
-  const actual = rangeOp({ key: op.key, end: null }, { ...anyRange, keysOnly: true });
-  return { op: 'txn', compares: [compare], success: [op], failure: [actual] };
-}
-
-/** The operation, done only while the fence is held; undefined: always. */
-function fenced<Op extends WriteOp>(op: Op, fence: Claim | undefined): Op | TxnOp {
-  if (fence === undefined) return op;
-  const { key, createRevision: number } = fence;
-  const compare = { key, end: null, relation: '=', target: { of: 'create', number } } as const;
-  return { op: 'txn', compares: [compare], success: [op], failure: [] };
-}
-
-/** The same for a transaction. The fence is a transaction around it, so each list inside may have
+/** Fences a transaction. The fence is a transaction around it, so each list inside may have
  * one operation less: a full list is split. `reportedFenced` joins the results. */
 function fencedTransaction(txn: TxnOp, fence: Claim | undefined): TxnOp {
   return fence === undefined ? txn : fenced(isFull(txn) ? inParts(txn) : txn, fence);
@@ -339,7 +318,7 @@ function reportedFenced(
   { succeeded, results }: TxnResult,
   revision: number,
 ): TransactionResult | QuorateError | null {
-  if (!succeeded) return lost();
+  if (!succeeded) return fenceLost();
   const [inner] = results;
   if (inner?.kind !== 'txn') return null;
   if (!isFull(txn)) return reported(inner, revision);
@@ -351,32 +330,10 @@ function reported({ succeeded, results }: TxnResult, revision: number): Transact
   return { succeeded, results, revision };
 }
 
-function lost(): QuorateError {
-  const message = 'the lock or leadership that protects this write is lost: nothing was written';
-  return new QuorateError('FENCED', message);
-}
-
 function wasCompacted(reply: DoneReply): CompactResult | null {
   if (reply.kind !== 'compacted') return null;
   const { revision, index, term } = reply;
   return { revision, index, term };
-}
-
-/** The result of a write, whether it had conditions or not. */
-function resultOf<Result extends PutOutcome | AddResult | DeleteRangeResult>(
-  reply: DoneReply | KeyResult,
-  kind: Result['kind'],
-): Result | QuorateError | null {
-  if (reply.kind === kind) return reply as Result;
-  if (reply.kind !== 'txn') return null;
-  const [first] = reply.results;
-  // Only a fence that does not hold has an empty result.
-  if (first === undefined) return reply.succeeded ? null : lost();
-  if (first.kind !== 'range') return resultOf(first, kind);
-  if (reply.succeeded) return null;
-  const expected = first.keys[0]?.modRevision ?? 0;
-  const stands = expected === 0 ? 'the key does not exist' : `the key is at revision ${expected}`;
-  return new QuorateError('CONFLICT', `${stands}: the condition does not hold`, { expected });
 }
 
 function placeOf(reply: DoneReply): Place {

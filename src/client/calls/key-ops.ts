@@ -21,12 +21,8 @@ import {
   wrong,
 } from '../../base/arguments.js';
 import { QuorateError } from '../../base/errors.js';
-import {
-  counterMax,
-  keyBytesMax,
-  leaseTtlMillisMax,
-  recordKeyBytesMax,
-} from '../../base/limits.js';
+import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
+import { prefixEnd } from '../../machine/commands/built-commands.js';
 import type {
   AddOp,
   AppendOp,
@@ -34,7 +30,6 @@ import type {
   Compare,
   KeyOp,
   KeyRange,
-  KeyValue,
   PutOp,
   RangeOp,
   TxnOp,
@@ -254,23 +249,6 @@ export function watchRequest(words: WatchWords): Omit<WatchRequest, 'credit'> {
   return { ...(begin ? keysWith(begin) : keysFrom(from ?? new Uint8Array(0), to)), ...how };
 }
 
-/**
- * The request for the rest of a range, after an answer that did not hold all of it.
- * @returns null if nothing is left.
- */
-export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null {
-  const last = found.at(-1)?.key;
-  const limit = op.limit === 0 ? 0 : op.limit - found.length;
-  if (last === undefined || (op.limit > 0 && limit <= 0)) return null;
-  if (op.sortBy !== 'key') {
-    const message = 'keys that are not sorted by key must fit one reply: give a limit';
-    throw new QuorateError('TOO_LARGE', message);
-  }
-  if (op.descending) return { ...op, limit, end: last };
-  const next = keyAfter(last);
-  return next === null ? null : { ...op, limit, key: next };
-}
-
 type ActionOf<Name extends string> = Extract<KeyAction, { readonly [Key in Name]: unknown }>;
 
 const put = objectOf<ActionOf<'put'>>()({
@@ -413,28 +391,3 @@ export const transaction: Kind<Transaction, TxnOp> = {
     }
   },
 };
-
-/** The first possible key after `key`; null if there is none. */
-function keyAfter(key: Uint8Array): Uint8Array | null {
-  if (key.length < keyBytesMax) {
-    const next = new Uint8Array(key.length + 1);
-    next.set(key);
-    return next;
-  }
-  const next = prefixEnd(key);
-  return next.length === 0 ? null : next;
-}
-
-/** The first key after all that begin with `prefix`. Empty (to the end) if there is none: for the
- * empty prefix, and for one of 0xff bytes only. */
-function prefixEnd(prefix: Uint8Array): Uint8Array {
-  for (let at = prefix.length - 1; at >= 0; at--) {
-    const byte = prefix[at] as number;
-    if (byte === 0xff) continue;
-    // Copied, because `slice` of a Buffer shares its memory and would change the caller's prefix.
-    const end = new Uint8Array(prefix.subarray(0, at + 1));
-    end[at] = byte + 1;
-    return end;
-  }
-  return new Uint8Array(0);
-}

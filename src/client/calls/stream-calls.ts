@@ -4,6 +4,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
+import { once } from '../../machine/commands/built-commands.js';
 import type { StreamChange, StreamState } from '../../machine/commands/commands.js';
 import type { ReadRange } from '../../wire/client/client-messages.js';
 import { takes } from '../arguments.js';
@@ -27,7 +28,7 @@ import type {
   StreamsOptions,
   StreamsResult,
 } from '../types/calls.js';
-import { Caller, once } from './caller.js';
+import { Caller } from './caller.js';
 import { appendOp } from './key-ops.js';
 
 /** A larger record gets a command of its own: sharing would save nothing, and an error of its size

@@ -6,13 +6,13 @@
  */
 
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import { Queue } from '../../base/queue.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { SessionTag } from '../../machine/commands/session-tag.js';
 import type { ClientReply } from '../../wire/client/client-messages.js';
 import { encodeCommand, retag } from '../../wire/log/command-codec.js';
 import type { ClientSettings } from '../options.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
-import { Queue } from '../support/queue.js';
 import type { Receiver } from './link.js';
 import type { RequestLimits } from './requests.js';
 

@@ -11,12 +11,12 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
+import { Queue } from '../../base/queue.js';
 import type { Rng } from '../../base/rng.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import type { ClientReply } from '../../wire/client/client-messages.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import type { ClientSettings } from '../options.js';
-import { Queue } from '../support/queue.js';
 import {
   Backlog,
   type Caller,

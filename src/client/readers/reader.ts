@@ -11,12 +11,12 @@
 
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
+import { Queue } from '../../base/queue.js';
 import type { Rng } from '../../base/rng.js';
 import type { ClientReply, ClientRequest } from '../../wire/client/client-messages.js';
 import type { Link, Receiver } from '../link/link.js';
 import { isFinalForReader, nextStep } from '../link/routing.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
-import { Queue } from '../support/queue.js';
 
 /** What readers work with. */
 export interface ReaderDeps {

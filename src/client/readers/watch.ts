@@ -10,6 +10,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
+import { Queue } from '../../base/queue.js';
 import { watchedBytes } from '../../wire/client/client-codec.js';
 import type {
   ClientReply,
@@ -21,7 +22,6 @@ import type { ClusterMove } from '../link/cluster-binding.js';
 import type { Receiver } from '../link/link.js';
 import { type Requests, requestFault } from '../link/requests.js';
 import type { Session } from '../link/session.js';
-import { Queue } from '../support/queue.js';
 import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';
 

@@ -2,82 +2,75 @@
  * The common part of the services of etcd's API.
  */
 
-import { assert } from '../../base/assert.js';
+import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { Call } from '../../grpc/grpc-calls.js';
+import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { Command, Reply } from '../../machine/commands/commands.js';
+import type { Order } from '../../machine/commands/built-commands.js';
+import type { Reply } from '../../machine/commands/commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
-import { decodeCommand, encodeCommand } from '../../wire/log/command-codec.js';
+import type { ServerSession } from '../base/server-session.js';
+import type { Backend } from '../grpc/api.js';
 import { etcdError } from './etcd-errors.js';
 import type { ResponseHeader } from './etcd-messages.js';
 
-/** The state of this server, as in the header of each response. */
-export interface Position {
-  /** 64-bit numbers that never change for a cluster and a member. */
-  readonly clusterId: bigint;
-  readonly memberId: bigint;
-  /** The last revision of the store that this server has applied. */
-  readonly revision: number;
-  readonly term: number;
-}
-
-/** What services need from their front. */
-export interface EtcdDeps {
-  readonly replica: ReplicaApi;
-  readonly position: () => Position;
-  /** The number of a member, by its peer id. */
-  readonly idOf: (peerId: string) => bigint;
-  /** A random number for a lease, from 2^32 to 2^53. Some clients use its lower 32 bits as a time
-   * to live. */
-  readonly leaseId: () => number;
+/** What etcd's API needs from its server. */
+export interface EtcdOptions {
+  /** A hash of a text, such as SHA-256. */
+  readonly hash: (text: string) => Uint8Array;
+  /** A random whole number from 0 to below 2^47. */
+  readonly random: () => number;
+  /** Time between progress reports for watches that ask for them, milliseconds. */
+  readonly progressMillis: number;
 }
 
 /** Executes commands and makes response headers for the services. */
-export class EtcdContext {
-  readonly deps: EtcdDeps;
+export class EtcdContext implements Backend {
+  readonly replica: ReplicaApi;
+  readonly session: ServerSession;
+  readonly clock: Clock;
+  readonly options: EtcdOptions;
+  #clusterId: bigint | null = null;
+  #memberId: bigint | null = null;
 
-  constructor(deps: EtcdDeps) {
-    this.deps = deps;
+  constructor({ replica, session, clock }: Backend, options: EtcdOptions) {
+    this.replica = replica;
+    this.session = session;
+    this.clock = clock;
+    this.options = options;
   }
 
-  get replica(): ReplicaApi {
-    return this.deps.replica;
+  /** etcd's number for a cluster id or a peer id: 64 bits of its hash. */
+  idOf(text: string): bigint {
+    const { buffer, byteOffset } = this.options.hash(text);
+    return new DataView(buffer, byteOffset).getBigUint64(0);
+  }
+
+  /** A random id for a lease, from 2^32 to 2^53. Some clients use its lower 32 bits as a time to
+   * live. */
+  leaseId(): number {
+    return 2 ** 32 + this.options.random() * 63;
   }
 
   /** The header of a response. @param revision 0: without one */
-  header(revision: number = this.deps.position().revision): Writable<typeof ResponseHeader.fields> {
-    const { clusterId, memberId, term } = this.deps.position();
-    return { cluster_id: clusterId, member_id: memberId, revision, raft_term: term };
+  header(revision: number = this.replica.revision): Writable<typeof ResponseHeader.fields> {
+    const { clusterId, term } = this.replica;
+    this.#clusterId ??= clusterId === null ? null : this.idOf(clusterId);
+    this.#memberId ??= this.idOf(this.replica.status().self.peerId);
+    const cluster_id = this.#clusterId ?? 0;
+    return { cluster_id, member_id: this.#memberId, revision, raft_term: term };
   }
 
-  /**
-   * Adds a command to the log. @param done called after it was applied here
-   *
-   * Invariant: the log gets no command that a server cannot read, because every server would have
-   * to stop there.
-   */
+  /** Adds a command to the log. @param done called after it was applied here */
   execute<R>(
-    command: Command,
+    order: Order,
     call: Call<R>,
     done: (reply: Reply) => void,
     failed: (error: ErrorInfo) => void = (error) => call.fail(etcdError(error)),
   ): void {
-    let bytes: Uint8Array;
-    try {
-      bytes = encodeCommand(command);
-      // Transactions may be nested too deep to be read.
-      if (command.op === 'txn') decodeCommand(bytes);
-    } catch (error) {
-      if (!(error instanceof WireError)) throw error;
-      failed({ code: 'TOO_LARGE', message: error.message });
-      return;
-    }
-    this.replica.execute(bytes, (outcome) => {
-      if (!outcome.ok) failed(outcome.error);
-      else if (outcome.value.kind === 'refused') failed(outcome.value.error);
-      else done(outcome.value);
+    this.session.execute(order, (outcome) => {
+      if (outcome.ok) done(outcome.value);
+      else failed(outcome.error);
     });
   }
 }
@@ -91,13 +84,4 @@ export function orFail<R, T>(
     if (outcome.ok) done(outcome.value);
     else call.fail(etcdError(outcome.error));
   };
-}
-
-/** Returns a reply with the type of its kind, which must be this one. */
-export function replyOf<K extends Reply['kind']>(
-  reply: Reply,
-  kind: K,
-): Extract<Reply, { readonly kind: K }> {
-  assert(reply.kind === kind, `${kind} expected, not ${reply.kind}`);
-  return reply as Extract<Reply, { readonly kind: K }>;
 }

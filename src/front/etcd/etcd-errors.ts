@@ -26,13 +26,24 @@ export const etcdErrors = {
   memberNotFound: etcd(notFound, 'member not found'),
   tooManyKeys: etcd(
     resourceExhausted,
-    'quorate: one response has at most 10,000 keys and 4 MiB: use a limit, and read the rest after it',
+    'quorate: in a transaction, or unless sorted by key, a range has at most 10,000 keys and 4 MiB',
+  ),
+  tooManyBytes: etcd(
+    resourceExhausted,
+    'quorate: one response has at most 256 MiB: use a limit, and read the rest after it',
   ),
   noLeader: etcd(unavailable, 'no leader'),
   stopped: etcd(unavailable, 'server stopped'),
   invalidDowngrade: etcd(invalidArgument, 'invalid downgrade target version'),
   noDowngrade: etcd(failedPrecondition, 'no inflight downgrade job'),
   notLeader: etcd(failedPrecondition, 'not leader'),
+  badTransferee: etcd(failedPrecondition, 'bad leader transferee'),
+  authNotEnabled: etcd(failedPrecondition, 'authentication is not enabled'),
+  joinsByItself: {
+    code: statusCode.unimplemented,
+    message:
+      'quorate: members join and get their vote by themselves: start the server with --peers',
+  },
   notSupported: { code: statusCode.unimplemented, message: 'quorate: not supported yet' },
 } as const satisfies Record<string, GrpcError>;
 

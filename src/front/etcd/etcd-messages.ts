@@ -243,6 +243,22 @@ export const MemberListResponse = new MessageType({
   members: repeated(message(2, Member)),
 });
 
+/** Request of MemberRemove. */
+export const MemberRequest = new MessageType({ ID: id(1) });
+
+export const MoveLeaderRequest = new MessageType({ targetID: id(1) });
+
+export const DowngradeRequest = new MessageType({
+  action: enumeration(1, ['VALIDATE', 'ENABLE', 'CANCEL']),
+  version: string(2),
+});
+
+export const AuthStatusResponse = new MessageType({
+  header,
+  enabled: bool(2),
+  authRevision: int(3),
+});
+
 const alarms = ['NONE', 'NOSPACE', 'CORRUPT'];
 
 export const AlarmRequest = new MessageType({

@@ -3,12 +3,17 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type Method, unary } from '../../grpc/grpc-calls.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import { isReadOnly, type TxnResult } from '../../machine/commands/key-commands.js';
-import type { SessionTag } from '../../machine/commands/session-tag.js';
+import { type Service, unary } from '../../grpc/methods.js';
+import {
+  isReadOnly,
+  type KeyOp,
+  type KeyResult,
+  type TxnResult,
+} from '../../machine/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
-import { type EtcdContext, orFail, replyOf } from './etcd-context.js';
+import { replyOf } from '../grpc/api.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';
 import {
   CompactionRequest,
@@ -33,35 +38,38 @@ import {
   txnOp,
   txnResponse,
 } from './key-requests.js';
-
-/** Commands of etcd's clients belong to no session. */
-const tag: SessionTag | null = null;
+import { LongRanges } from './long-ranges.js';
 
 /** The methods by their names. */
-export function kvService(context: EtcdContext): Readonly<Record<string, Method>> {
+export function kvService(context: EtcdContext): Service {
   const { replica } = context;
+  const longRanges = new LongRanges(context);
   return {
     Range: unary(RangeRequest, RangeResponse, (request, call) => {
       const op = rangeOp(request);
       const consistency = request.serializable ? 'stale' : 'linearizable';
       const answer = orFail(call, ({ revision, result }: KeysRead) => {
         assert(result.kind === 'range', 'a range has a result of its kind');
-        // Without a limit, clients expect all keys, and do not look at `more`.
-        if (result.more && op.limit === 0) call.fail(etcdErrors.tooManyKeys);
-        else call.reply({ header: context.header(revision), ...rangeResponse(result) });
+        const header = context.header(revision);
+        if (!isCutShort(op, result)) call.reply({ header, ...rangeResponse(result) });
+        else if (op.sortBy !== 'key') call.fail(etcdErrors.tooManyKeys);
+        else {
+          const fixed = { ...op, revision: op.revision || revision };
+          longRanges.answer(fixed, call, { header, count: result.count });
+        }
       });
       replica.readKeys(op, consistency, answer);
     }),
 
     Put: unary(PutRequest, PutResponse, (request, call) => {
-      context.execute({ ...putOp(request), tag }, call, (reply) => {
+      context.execute(putOp(request), call, (reply) => {
         const result = replyOf(reply, 'put');
         call.reply({ header: context.header(result.revision), ...putResponse(result) });
       });
     }),
 
     DeleteRange: unary(DeleteRangeRequest, DeleteRangeResponse, (request, call) => {
-      context.execute({ ...deleteRangeOp(request), tag }, call, (reply) => {
+      context.execute(deleteRangeOp(request), call, (reply) => {
         const result = replyOf(reply, 'deleted');
         call.reply({ header: context.header(result.revision), ...deleteRangeResponse(result) });
       });
@@ -73,7 +81,7 @@ export function kvService(context: EtcdContext): Readonly<Record<string, Method>
         call.reply({ header: context.header(revision), ...txnResponse(op, result, revision) });
       };
       if (!isReadOnly(op)) {
-        context.execute({ ...op, tag }, call, (reply) => {
+        context.execute(op, call, (reply) => {
           const result = replyOf(reply, 'txn');
           answer(result, result.revision);
         });
@@ -81,16 +89,28 @@ export function kvService(context: EtcdContext): Readonly<Record<string, Method>
       }
       const read = orFail(call, ({ revision, result }: KeysRead) => {
         assert(result.kind === 'txn', 'a transaction has a result of its kind');
-        answer(result, revision);
+        if (isCutShort(op, result)) call.fail(etcdErrors.tooManyKeys);
+        else answer(result, revision);
       });
       replica.readKeys(op, 'linearizable', read);
     }),
 
     Compact: unary(CompactionRequest, HeaderOnly, ({ revision }, call) => {
       if (revision < 1) throw new GrpcFailure(etcdErrors.compacted);
-      context.execute({ op: 'compactKeys', revision: counter(revision), tag }, call, () => {
+      context.execute({ op: 'compactKeys', revision: counter(revision) }, call, () => {
         call.reply({ header: context.header() });
       });
     }),
   };
+}
+
+/** Whether a range has fewer keys than the client asked for, because they do not fit one read. etcd
+ * never does that, so clients would not notice it. */
+function isCutShort(op: KeyOp, result: KeyResult): boolean {
+  if (op.op === 'range' && result.kind === 'range') {
+    return result.more && result.keys.length !== (op.limit || -1);
+  }
+  if (op.op !== 'txn' || result.kind !== 'txn') return false;
+  const ops = result.succeeded ? op.success : op.failure;
+  return result.results.some((inner, at) => isCutShort(ops[at] as KeyOp, inner));
 }

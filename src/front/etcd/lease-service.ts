@@ -4,13 +4,14 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
-import { type Call, type Method, streaming, unary } from '../../grpc/grpc-calls.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
+import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { SessionTag } from '../../machine/commands/session-tag.js';
+import type { Reply } from '../../machine/commands/commands.js';
 import type { LeasesListed } from '../../replica/api.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
-import { type EtcdContext, orFail, replyOf } from './etcd-context.js';
+import { replyOf } from '../grpc/api.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import {
   Empty,
@@ -25,31 +26,28 @@ import {
 } from './etcd-messages.js';
 import { leaseNumber } from './key-requests.js';
 
-/** Commands of etcd's clients belong to no session. */
-const tag: SessionTag | null = null;
-
 /** The shortest time to live that etcd grants with its default settings. */
 const secondsMin = 2;
 
 /** The methods by their names. */
-export function leaseService(context: EtcdContext): Readonly<Record<string, Method>> {
-  const { replica, deps } = context;
+export function leaseService(context: EtcdContext): Service {
+  const { replica } = context;
   return {
     LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, ({ TTL, ID }, call) => {
       if (TTL * 1000 > leaseTtlMillisMax) throw new GrpcFailure(etcdErrors.leaseTtlTooLarge);
       const ttlMillis = Math.max(secondsMin, TTL) * 1000;
-      const lease = ID === 0 ? deps.leaseId() : leaseNumber(ID);
+      const lease = ID === 0 ? context.leaseId() : leaseNumber(ID);
       const failed = (error: ErrorInfo): void => {
         call.fail(error.code === 'CONFLICT' ? etcdErrors.leaseExists : etcdError(error));
       };
       const done = (): void => {
         call.reply({ header: context.header(), ID: lease, TTL: ttlMillis / 1000 });
       };
-      context.execute({ op: 'grantLease', lease, ttlMillis, tag }, call, done, failed);
+      context.execute({ op: 'grantLease', lease, ttlMillis }, call, done, failed);
     }),
 
     LeaseRevoke: unary(LeaseRequest, HeaderOnly, ({ ID }, call) => {
-      context.execute({ op: 'revokeLease', lease: leaseNumber(ID), tag }, call, (reply) => {
+      context.execute({ op: 'revokeLease', lease: leaseNumber(ID) }, call, (reply) => {
         const { revision } = replyOf(reply, 'leaseRevoked');
         call.reply({ header: context.header(revision) });
       });
@@ -125,9 +123,10 @@ function keepAlive(
     answered();
     return;
   }
-  context.execute({ op: 'renewLeases', leases: [ID] }, call, (reply) => {
+  const renewed = orFail(call, (reply: Reply) => {
     const [ttlMillis = 0] = replyOf(reply, 'leasesRenewed').ttls;
     call.send({ header, ID, TTL: Math.floor(ttlMillis / 1000) });
     answered();
   });
+  context.session.executeRepeatable({ op: 'renewLeases', leases: [ID] }, renewed);
 }

@@ -7,10 +7,10 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { ErrorInfo } from '../../base/errors.js';
 import { utf8Bytes } from '../../base/utf8.js';
-import { type Call, type Method, streaming, unary } from '../../grpc/grpc-calls.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
+import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
+import { wholeRange } from '../../machine/commands/built-commands.js';
 import type {
   Compare,
   KeyOp,
@@ -19,9 +19,10 @@ import type {
   RangeOp,
   TxnResult,
 } from '../../machine/commands/key-commands.js';
-import type { SessionTag } from '../../machine/commands/session-tag.js';
 import type { ClientWatches } from '../../replica/api.js';
-import { type EtcdContext, replyOf } from './etcd-context.js';
+import { replyOf } from '../grpc/api.js';
+import { LockTurn, type Place } from '../grpc/lock-turn.js';
+import type { EtcdContext } from './etcd-context.js';
 import { etcdError } from './etcd-errors.js';
 import {
   CampaignRequest,
@@ -37,9 +38,6 @@ import {
 } from './etcd-messages.js';
 import { keyValue, leaseNumber } from './key-requests.js';
 
-/** Commands of etcd's clients belong to no session. */
-const tag: SessionTag | null = null;
-
 /** Time to live of the lease for a client that brings none, milliseconds. */
 const sessionMillis = 60_000;
 
@@ -50,17 +48,11 @@ const expired: GrpcError = {
   message: 'mutex: session is expired',
 };
 
-/** A place in a queue. */
-interface Place {
-  readonly key: Uint8Array;
-  readonly createRevision: number;
-  readonly lease: number;
-  /** The call has created the key. */
-  readonly isNew: boolean;
-}
+/** Receives a place when it is the first. */
+type Taken = (place: Place & { readonly lease: number }) => void;
 
 /** The methods of Lock by their names. */
-export function lockService(context: EtcdContext): Readonly<Record<string, Method>> {
+export function lockService(context: EtcdContext): Service {
   return {
     Lock: unary(LockRequest, LockResponse, ({ name, lease }, call) => {
       new Turn(context, call, name, new Uint8Array(0)).take(leaseNumber(lease), ({ key }) => {
@@ -69,7 +61,7 @@ export function lockService(context: EtcdContext): Readonly<Record<string, Metho
     }),
 
     Unlock: unary(UnlockRequest, HeaderOnly, ({ key }, call) => {
-      const command = { op: 'deleteRange', key, end: null, prevKv: false, tag } as const;
+      const command = { op: 'deleteRange', key, end: null, prevKv: false } as const;
       context.execute(command, call, (reply) => {
         call.reply({ header: context.header(replyOf(reply, 'deleted').revision) });
       });
@@ -78,7 +70,7 @@ export function lockService(context: EtcdContext): Readonly<Record<string, Metho
 }
 
 /** The methods of Election by their names. */
-export function electionService(context: EtcdContext): Readonly<Record<string, Method>> {
+export function electionService(context: EtcdContext): Service {
   return {
     Campaign: unary(CampaignRequest, CampaignResponse, ({ name, lease, value }, call) => {
       new Turn(context, call, name, value).take(leaseNumber(lease), (place) => {
@@ -148,7 +140,7 @@ function ifCreatedAt<R>(
 ): void {
   const target = { of: 'create', number: createRevision } as const;
   const compare: Compare = { key, end: null, relation: '=', target };
-  const command = { op: 'txn', compares: [compare], success, failure: [], tag } as const;
+  const command = { op: 'txn', compares: [compare], success, failure: [] } as const;
   context.execute(command, call, (reply) => {
     const result = replyOf(reply, 'txn');
     done(result, result.revision);
@@ -188,26 +180,9 @@ function withSuffix(name: Uint8Array, suffix: string): Uint8Array {
   return key;
 }
 
-function rangeOf(range: KeyRange): RangeOp {
-  return {
-    op: 'range',
-    ...range,
-    revision: 0,
-    limit: 0,
-    sortBy: 'key',
-    descending: false,
-    keysOnly: false,
-    countOnly: false,
-    minModRevision: 0,
-    maxModRevision: 0,
-    minCreateRevision: 0,
-    maxCreateRevision: 0,
-  };
-}
-
 /** The place that was taken first. */
 function firstOf(name: Uint8Array): RangeOp {
-  return { ...rangeOf(queueOf(name)), sortBy: 'create', limit: 1 };
+  return { ...wholeRange(queueOf(name)), sortBy: 'create', limit: 1 };
 }
 
 /** A client that waits in a queue for its turn. */
@@ -225,24 +200,24 @@ class Turn<R> {
   }
 
   /** Takes a place. @param lease 0: grants one. @param first called when the place is the first */
-  take(lease: number, first: (place: Place) => void): void {
+  take(lease: number, first: Taken): void {
     const context = this.#context;
     if (lease > 0) {
       this.#put(lease, first);
       return;
     }
-    const granted = context.deps.leaseId();
-    const command = { op: 'grantLease', lease: granted, ttlMillis: sessionMillis, tag } as const;
+    const granted = context.leaseId();
+    const command = { op: 'grantLease', lease: granted, ttlMillis: sessionMillis } as const;
     context.execute(command, this.#call, () => this.#put(granted, first));
   }
 
-  #put(lease: number, first: (place: Place) => void): void {
+  #put(lease: number, first: Taken): void {
     const key = withSuffix(this.#name, `/${lease.toString(16)}`);
     const put = { op: 'put', key, value: this.#value, lease, prevKv: false } as const;
-    const get = rangeOf({ key, end: null });
+    const get = wholeRange({ key, end: null });
     const target = { of: 'create', number: 0 } as const;
     const compares: readonly Compare[] = [{ key, end: null, relation: '=', target }];
-    const command = { op: 'txn', compares, success: [put], failure: [get], tag } as const;
+    const command = { op: 'txn', compares, success: [put], failure: [get] } as const;
     this.#context.execute(command, this.#call, (reply) => {
       const { results, revision } = replyOf(reply, 'txn');
       const [result] = results;
@@ -252,78 +227,15 @@ class Turn<R> {
     });
   }
 
-  /** Waits until all earlier places are free. */
-  #await(place: Place, first: (place: Place) => void): void {
-    const before = {
-      ...rangeOf(queueOf(this.#name)),
-      sortBy: 'create',
-      descending: true,
-      limit: 1,
-      maxCreateRevision: place.createRevision - 1,
-    } as const;
-    const leave = (): void => this.#leave(place);
-    const next = ([last]: readonly KeyValue[], revision: number): void => {
-      if (this.#call.isOver) leave();
-      else if (last === undefined) this.#check(place, first);
-      else {
-        // Only the place right before is watched, so that a deletion does not wake the whole queue.
-        onDeletion(this.#context, this.#call, last.key, revision + 1, (error) => {
-          if (error === null) this.#await(place, first);
-          else {
-            this.#call.fail(etcdError(error));
-            leave();
-          }
-        });
-      }
-    };
-    read(this.#context, this.#call, before, next, leave);
+  #await(place: Place & { readonly lease: number }, first: Taken): void {
+    const turn = new LockTurn(this.#context, queueOf(this.#name), place);
+    turn.wait((error) => {
+      if (error === null) first(place);
+      else this.#call.fail(error.code === 'LEASE_NOT_FOUND' ? expired : etcdError(error));
+    });
+    this.#call.onCancelled(turn.cancel);
+    if (this.#call.isOver) turn.cancel();
   }
-
-  /** The lease may have expired during the wait. */
-  #check(place: Place, first: (place: Place) => void): void {
-    const leave = (): void => this.#leave(place);
-    const check = ([own]: readonly KeyValue[]): void => {
-      if (own?.createRevision !== place.createRevision) this.#call.fail(expired);
-      else if (this.#call.isOver) leave();
-      else first(place);
-    };
-    read(this.#context, this.#call, rangeOf({ key: place.key, end: null }), check, leave);
-  }
-
-  /** The client has gone, and the others must not wait for its place. */
-  #leave({ key, isNew }: Place): void {
-    // With the same lease, an earlier call has this place, and may hold the lock.
-    if (!isNew) return;
-    const command = { op: 'deleteRange', key, end: null, prevKv: false, tag } as const;
-    this.#context.execute(command, this.#call, () => undefined);
-  }
-}
-
-/** Calls `then` once, when a key is deleted from a revision on, or when the client has gone. */
-function onDeletion<R>(
-  { replica }: EtcdContext,
-  call: Call<R>,
-  key: Uint8Array,
-  revision: number,
-  then: (error: ErrorInfo | null) => void,
-): void {
-  let watches: ClientWatches | null = null;
-  const done = (error: ErrorInfo | null): void => {
-    if (watches === null) return;
-    watches.stop();
-    watches = null;
-    then(error);
-  };
-  watches = replica.watches({
-    mayReport: () => true,
-    reported: () => done(null),
-    ended: (_id, error) => done(error),
-  });
-  call.onCancelled(() => done(null));
-  const credit = Number.MAX_SAFE_INTEGER;
-  const request = { key, end: null, revision, only: 'delete', previous: false, credit } as const;
-  const error = watches.watch(0, request);
-  if (error !== null) done(error);
 }
 
 /** Sends a client each new leader, and each value that a leader proclaims. */
@@ -350,7 +262,7 @@ class Observer {
       reported: () => this.#look(),
       ended: (_id, error) => call.fail(etcdError(error)),
     });
-    const { revision } = context.deps.position();
+    const { revision } = context.replica;
     const credit = Number.MAX_SAFE_INTEGER;
     const request = {
       ...queueOf(name),

@@ -6,8 +6,9 @@
  * allows it (`fragment`). Source: etcd's file `v3rpc/watch.go`.
  */
 
+import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { type Call, type MessageReceiver, type Method, streaming } from '../../grpc/grpc-calls.js';
+import { type Call, type MessageReceiver, type Service, streaming } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
@@ -35,13 +36,16 @@ const noWatch = -1;
 /** A watch as the client requested it. */
 interface Watch {
   readonly request: WatchCreateRequest;
-  readonly startRevision: number;
+  /** The revision in the response that created it. No later report may be older. */
+  readonly createdAt: number;
   /** Changes of a revision that is not complete yet. */
   changes: Change[];
+  /** It got no event since the last periodic progress report. */
+  isQuiet: boolean;
 }
 
 /** The methods by their names. */
-export function watchService(context: EtcdContext): Readonly<Record<string, Method>> {
+export function watchService(context: EtcdContext): Service {
   return {
     Watch: streaming(WatchRequest, WatchResponse, (call) => new WatchCall(context, call)),
   };
@@ -53,6 +57,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
   #nextId = 0;
+  #progressTimer: Timer | null = null;
 
   constructor(context: EtcdContext, call: Call<Response>) {
     this.#context = context;
@@ -75,12 +80,14 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   ended(): void {}
 
   cancelled(): void {
+    this.#progressTimer?.cancel();
     this.#watches.stop();
   }
 
   #changed(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
     const watch = this.#byId.get(id);
     if (watch === undefined) return;
+    watch.isQuiet = false;
     addChanges(watch.changes, rows);
     const { fragment } = watch.request;
     if (more && !fragment) return;
@@ -100,12 +107,16 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   #create(request: WatchCreateRequest): void {
-    const { revision } = this.#context.deps.position();
+    const { revision } = this.#context.replica;
     const header = this.#context.header(revision);
     const refuse = (cancel_reason: string): void => {
       const outcome = { created: true, canceled: true, cancel_reason };
       this.#call.send({ header, watch_id: noWatch, ...outcome });
     };
+    if (request.start_revision < 0) {
+      refuse(etcdErrors.compacted.message);
+      return;
+    }
     if (this.#byId.has(request.watch_id) && request.watch_id !== 0) {
       refuse('mvcc: duplicate watch ID provided on the WatchStream');
       return;
@@ -131,7 +142,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       });
       if (error?.code === 'NOT_MEMBER' || error?.code === 'STOPPING') {
         // Clients give up a watch that is refused, but repeat a failed call at another server.
-        this.#watches.stop();
+        this.cancelled();
         this.#call.fail(etcdErrors.stopped);
         return;
       }
@@ -140,8 +151,9 @@ class WatchCall implements MessageReceiver<WatchRequest> {
         return;
       }
     }
-    this.#byId.set(id, { request, startRevision, changes: [] });
+    this.#byId.set(id, { request, createdAt: revision, changes: [], isQuiet: true });
     this.#call.send({ header, watch_id: id, created: true });
+    if (request.progress_notify && this.#progressTimer === null) this.#reportLater();
   }
 
   #freeId(): number {
@@ -155,12 +167,40 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#call.send({ header: this.#context.header(), watch_id: id, canceled: true });
   }
 
-  /** Answers if all watches have begun and are up to date. Otherwise the client asks again. */
+  /** Answers if all watches are up to date. Otherwise the client asks again. */
   #progress(): void {
-    const { revision, behind } = this.#watches.progress();
-    const haveBegun = [...this.#byId.values()].every((watch) => revision >= watch.startRevision);
-    if (behind.length > 0 || !haveBegun || this.#byId.size === 0) return;
+    const { revision, isUpToDate } = this.#position();
+    if (this.#byId.size === 0 || ![...this.#byId].every(isUpToDate)) return;
     this.#call.send({ header: this.#context.header(revision), watch_id: noWatch });
+  }
+
+  /** Regularly reports the progress to watches that have asked for it, unless they get events. */
+  #reportLater(): void {
+    const { clock, options } = this.#context;
+    this.#progressTimer = clock.after(options.progressMillis, () => {
+      const { revision, isUpToDate } = this.#position();
+      const header = this.#context.header(revision);
+      const mayReport = this.#call.queuedBytes < queuedBytesMax;
+      for (const [id, watch] of this.#byId) {
+        const isDue = watch.request.progress_notify && watch.isQuiet && mayReport;
+        if (isDue && isUpToDate([id, watch])) this.#call.send({ header, watch_id: id });
+        watch.isQuiet = true;
+      }
+      if (!this.#call.isOver) this.#reportLater();
+    });
+  }
+
+  /** The revision up to which events were sent, and whether a watch may be told so. */
+  #position(): { revision: number; isUpToDate: (watch: [number, Watch]) => boolean } {
+    const progress = this.#watches.progress();
+    // Watches that filter all events are not in the store.
+    const revision = this.#watches.size === 0 ? this.#context.replica.revision : progress.revision;
+    const behind = new Set(progress.behind);
+    return {
+      revision,
+      isUpToDate: ([id, { request, createdAt }]) =>
+        !behind.has(id) && revision >= Math.max(request.start_revision, createdAt),
+    };
   }
 }
 

@@ -8,7 +8,7 @@
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo, Socket } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { assert } from '../../base/assert.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
@@ -17,6 +17,7 @@ import type { ReplicaApi } from '../../replica/api.js';
 import { type Address, formatAddress } from '../../wire/bytes/addresses.js';
 import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import { foreignPageFault } from '../base/foreign-page.js';
 import type { Front } from '../base/front.js';
 import type { Metrics } from './metrics.js';
 
@@ -37,6 +38,8 @@ export interface HttpFrontDeps {
   readonly log: Log;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
+  /** See `foreignPageFault`. */
+  readonly hostNames: readonly string[];
 }
 
 export class HttpFront implements Front {
@@ -111,12 +114,7 @@ export class HttpFront implements Front {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const isRead = request.method === 'GET' || request.method === 'HEAD';
-    const { code, type, body } = isRead
-      ? await this.#page((request.url ?? '').split('?', 1)[0] as string, request.socket).catch(
-          this.#fault,
-        )
-      : plain(405, 'only GET is allowed');
+    const { code, type, body } = await this.#page(request).catch(this.#fault);
     response.writeHead(code, {
       'content-type': type,
       'content-length': Buffer.byteLength(body),
@@ -127,11 +125,17 @@ export class HttpFront implements Front {
     response.end(request.method === 'HEAD' ? undefined : body);
   }
 
-  async #page(path: string, requester: Socket): Promise<Page> {
-    switch (path) {
+  async #page({ method, url = '', headers, socket: requester }: IncomingMessage): Promise<Page> {
+    const fault = foreignPageFault(headers, this.#deps.hostNames);
+    if (fault !== null) return plain(403, fault);
+    if (method !== 'GET' && method !== 'HEAD') return plain(405, 'only GET is allowed');
+    switch (url.split('?', 1)[0]) {
+      // Kubernetes' manifests for etcd use the second names.
       case '/health':
+      case '/livez':
         return plain(200, 'alive');
       case '/ready':
+      case '/readyz':
         return this.#ready();
       case '/status': {
         const status = this.#served.status();

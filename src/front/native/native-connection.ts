@@ -37,8 +37,8 @@ import type {
   ReadRequest,
 } from '../../wire/client/client-messages.js';
 import type { ClientLimit } from '../base/client-limit.js';
+import { type FollowRequest, Follows } from '../base/follows.js';
 import { commandFault } from './command-fault.js';
-import { type FollowRequest, Follows } from './follows.js';
 import type { NativeFrontDeps, NativeFrontSettings } from './native-options.js';
 
 const overloadedRetryMillis = 20;

@@ -4,26 +4,37 @@
  */
 
 import type { NetworkSecret } from '../../transport/gate/network-secret.js';
-import { isLoopbackHost } from '../../wire/bytes/addresses.js';
+import { hostOf, isLoopbackHost } from '../../wire/bytes/addresses.js';
 
 interface Exposed {
   readonly host: string;
   readonly secret: NetworkSecret | null;
   readonly open: boolean;
+  readonly etcdListen: readonly string[];
+  readonly trustedCaFile: string | null;
+}
+
+/** A setting and its host, at which other machines need no proof; null: there is none. */
+function unprotected(config: Exposed): readonly [setting: string, host: string] | null {
+  if (config.secret !== null) return null;
+  if (!isLoopbackHost(config.host)) return ['listen', config.host];
+  const host = config.etcdListen.map(hostOf).find((each) => !isLoopbackHost(each));
+  return host === undefined || config.trustedCaFile !== null ? null : ['etcd-listen', host];
 }
 
 /** Why a server must not start with these settings, and two solutions; null: it may start. */
-export function exposureFault({ host, secret, open }: Exposed): string | null {
-  if (secret !== null || open || isLoopbackHost(host)) return null;
+export function exposureFault(config: Exposed): string | null {
+  const [setting, host] = unprotected(config) ?? [];
+  if (setting === undefined || config.open) return null;
   return (
-    `listen: other machines can reach ${host}, so anyone there could join, read and ` +
+    `${setting}: other machines can reach ${host}, so anyone there could join, read and ` +
     'write: protect the cluster with a secret (--secret-file FILE; quorate secret new ' +
     'FILE creates one), or allow this with --open'
   );
 }
 
 /** The warning to log at each start; null: none. */
-export function exposureWarning({ host, secret }: Exposed): string | null {
-  if (secret !== null || isLoopbackHost(host)) return null;
+export function exposureWarning(config: Exposed): string | null {
+  if (unprotected(config) === null) return null;
   return 'this server is open: anyone who can reach this port can join, read and write';
 }

@@ -24,8 +24,15 @@ const signals = ['SIGINT', 'SIGTERM'] as const;
 /** Descriptors of the terminal on which the server was started; empty: there is none. */
 const terminal = [0, 1, 2].filter((descriptor) => isatty(descriptor));
 
-/** Starts a server from raw settings and waits for its end. @returns the exit code */
-export async function runServer(flags: RawConfig): Promise<number> {
+/**
+ * Starts a server from raw settings and waits for its end.
+ * @param warnings about the settings, for the log
+ * @returns the exit code
+ */
+export async function runServer(
+  flags: RawConfig,
+  warnings: readonly string[] = [],
+): Promise<number> {
   const readAgain = (): ConfigResult => readConfig({ flags, environment: process.env });
   const read = readAgain();
   const { id: name, logFormat: format } = read.ok ? read.config : read.readable;
@@ -38,13 +45,10 @@ export async function runServer(flags: RawConfig): Promise<number> {
   logProcessEvents(log, (reason) => die(log, reason));
   endWithParent(log);
   const { config } = read;
-  // Etcd's API is always available.
-  if (config.mode !== null && !['native', 'etcd'].includes(config.mode)) {
-    const reported =
-      `MODE=${config.mode}: there is no ${config.mode} front end yet; serving ` +
-      `the native protocol`;
-    log.warn({ mode: config.mode }, reported);
+  if (config.mode === 'zookeeper') {
+    log.warn({ mode: config.mode }, "MODE=zookeeper: ZooKeeper's protocol is not served yet");
   }
+  for (const warning of warnings) log.warn({}, warning);
   keepHeapSpace();
   // One listener for the whole run: a signal that arrives while listeners change is lost.
   let stop = (_: NodeJS.Signals): void => abandonStart(log);

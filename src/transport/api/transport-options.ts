@@ -4,6 +4,8 @@
  */
 
 import { frameBytesMax } from '../../base/limits.js';
+import type { Address } from '../../wire/bytes/addresses.js';
+import type { Certificates } from '../clients/http-access.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
 import type { Channel } from './transport.js';
 
@@ -23,6 +25,10 @@ export interface TransportOptions {
   readonly clusterName: string;
   /** The secret that servers and clients need to connect. @default null: open to all */
   readonly secret?: NetworkSecret | null;
+  /** For HTTP with TLS. @default null: it is not served */
+  readonly certificates?: Certificates | null;
+  /** Further addresses to listen on, which serve only HTTP. @default none */
+  readonly httpListen?: readonly Address[];
   /** Interval between mDNS queries, milliseconds. @default 10_000 */
   readonly mdnsIntervalMillis?: number;
   /** UDP port of mDNS. @default 5353 */
@@ -87,6 +93,8 @@ const mebibyte = 1024 * 1024;
 const transportDefaults = Object.freeze({
   advertise: [],
   secret: null,
+  certificates: null,
+  httpListen: [],
   mdnsIntervalMillis: 10_000,
   mdnsPort: 5353,
   cork: true,

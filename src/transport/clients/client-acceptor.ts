@@ -10,14 +10,23 @@
  * Invariant: a client is never refused because many others are waiting, unless the queue is full.
  */
 
-import type { Socket } from 'node:net';
+import { createServer as createListener, type Server as Listener, type Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/clock.js';
 import type { Usage } from '../../base/usage.js';
-import { isOnThisHost, plainHost, remoteAddressOf } from '../addresses/socket-path.js';
+import type { Address } from '../../wire/bytes/addresses.js';
+import { remoteAddressOf } from '../addresses/socket-path.js';
+import { listenFault } from '../api/listen-fault.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
 import { clientProtocol, clientTls, readIdentity } from './client-encryption.js';
 import { FairQueue } from './fair-queue.js';
+import {
+  accessFault,
+  type Certificates,
+  clientPathOf,
+  createTlsServer,
+  type HttpHandler,
+} from './http-access.js';
 import { NewConnection } from './new-connection.js';
 
 /** Clients in the queue. Each takes a socket and a few kilobytes. */
@@ -45,7 +54,9 @@ export interface ClientAcceptorDeps {
   /** A client has completed its handshake. */
   readonly accepted: (socket: TLSSocket, clientId: string) => void;
   /** Serves a connection that uses HTTP. @default it is closed */
-  readonly http?: (socket: Socket) => void;
+  readonly http?: HttpHandler | undefined;
+  /** For HTTP with TLS. @default it is not served */
+  readonly certificates?: Certificates | null;
   /** A client was refused because it does not have the secret. */
   readonly unknownPeer: (remote: string, reason: string) => void;
 }
@@ -53,6 +64,10 @@ export interface ClientAcceptorDeps {
 export class ClientAcceptor {
   readonly #deps: ClientAcceptorDeps;
   readonly #tls: Server;
+  readonly #https: Server | null;
+  /** Further ports, which serve only HTTP, and their waiting connections. */
+  readonly #listeners: Listener[] = [];
+  readonly #onlyHttp = new WeakSet<Socket>();
   readonly #silent = new Set<Socket>();
   readonly #waiting = new FairQueue<NewConnection>(waitingMax);
   /** Handshakes in progress: a function that stops counting each, by the address of the client. */
@@ -79,6 +94,26 @@ export class ClientAcceptor {
       deps.accepted(socket, this.#clientIds.get(socket) ?? '');
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
+    const { certificates, handshakeMillisMax } = deps;
+    this.#https = certificates ? createTlsServer(certificates, handshakeMillisMax) : null;
+    this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
+    this.#https?.on('secureConnection', (socket) => {
+      this.#handshakes.get(remoteAddressOf(socket))?.();
+      this.#acceptHttp(socket);
+    });
+  }
+
+  /** Opens a further port, which serves only HTTP. @throws QuorateError if it is not available */
+  listen({ host, port }: Address): Promise<void> {
+    const listener = createListener((socket) => {
+      this.#onlyHttp.add(socket);
+      this.connected(socket, () => socket.destroy());
+    });
+    this.#listeners.push(listener);
+    return new Promise((resolve, reject) => {
+      listener.on('error', (error) => reject(listenFault(error, host, port)));
+      listener.listen({ host, port }, resolve);
+    });
   }
 
   /** The queue. */
@@ -106,10 +141,10 @@ export class ClientAcceptor {
       this.#open.delete(socket);
       settle();
     });
-    const connection = new NewConnection(socket, (protocol) => {
+    const connection = new NewConnection(socket, this.#https !== null, (protocol) => {
       settle();
       if (protocol === 'tls') this.#enqueue(connection);
-      else if (protocol === 'http') this.#acceptHttp(connection);
+      else if (protocol === 'http') this.#acceptHttp(connection.release());
       else leave(connection.release());
     });
     this.#silent.add(socket);
@@ -118,6 +153,7 @@ export class ClientAcceptor {
   /** Closes all connections that still wait, and accepts no more. */
   close(): void {
     this.#isClosed = true;
+    for (const listener of this.#listeners) listener.close();
     for (const socket of this.#silent) socket.destroy();
     for (let next = this.#waiting.next(); next !== null; next = this.#waiting.next()) {
       next.socket.destroy();
@@ -150,19 +186,13 @@ export class ClientAcceptor {
     this.#schedule();
   }
 
-  /** HTTP does not prove that its client has the secret. So a closed cluster serves only clients on
-   * the machine of the server. */
-  #acceptHttp(connection: NewConnection): void {
-    const { secret, http, unknownPeer } = this.#deps;
-    const socket = connection.release();
-    const isAllowed =
-      secret === null || isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
-    if (isAllowed && http !== undefined) {
-      http(socket);
-      return;
-    }
-    if (!isAllowed) unknownPeer(remoteAddressOf(socket), 'it speaks HTTP, which has no secret');
-    socket.destroy();
+  #acceptHttp(socket: Socket): void {
+    const { secret, http, certificates = null, unknownPeer } = this.#deps;
+    const client = clientPathOf(socket);
+    const fault = accessFault(client, certificates, secret !== null);
+    if (fault !== null) unknownPeer(remoteAddressOf(socket), fault);
+    if (fault === null && http !== undefined) http(socket, client);
+    else socket.destroy();
   }
 
   #schedule(): void {
@@ -196,7 +226,10 @@ export class ClientAcceptor {
     const timer = this.#deps.clock.after(countedMillis, stopCounting);
     socket.once('close', stopCounting);
     this.#handshakes.set(remote, stopCounting);
-    this.#tls.emit('connection', socket);
+    const isOurs = this.#https === null || next.offers(clientProtocol);
+    const server = isOurs && !this.#onlyHttp.has(socket) ? this.#tls : this.#https;
+    if (server === null) socket.destroy();
+    else server.emit('connection', socket);
   }
 
   #keyOf(socket: TLSSocket, identity: string): Uint8Array | null {

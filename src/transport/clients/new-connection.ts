@@ -1,14 +1,17 @@
 /**
  * A connection that was just accepted. Its first bytes show the protocol: TLS from Quorate clients,
- * HTTP from clients of other APIs, libp2p from other servers. Then the socket is passed on together
- * with these bytes. In all three protocols the dialling side sends first. Source: RFC 8446,
- * sections 4 and 5.1; RFC 9112, section 3; RFC 9113, section 3.4.
+ * HTTP or TLS from clients of other APIs, libp2p from other servers. Then the socket is passed on
+ * together with these bytes. In all these protocols the dialling side sends first. Source: RFC
+ * 8446, sections 4 and 5.1; RFC 9112, section 3; RFC 9113, section 3.4.
  */
 
 import type { Socket } from 'node:net';
 
 /** The first message of our clients has about 300 bytes. */
 const firstBytesMax = 16 * 1024;
+
+/** The type, version and length before each record of TLS. */
+const recordHeadBytes = 5;
 
 /** The protocol of a connection. */
 export type Protocol = 'tls' | 'http' | 'libp2p';
@@ -18,14 +21,24 @@ export class NewConnection {
   readonly #recognised: (protocol: Protocol) => void;
   #first: Buffer = Buffer.alloc(0);
   #isRecognised = false;
+  readonly #needsHello: boolean;
 
-  /** @param recognised called once, when the first bytes have arrived */
-  constructor(socket: Socket, recognised: (protocol: Protocol) => void) {
+  /**
+   * @param needsHello whether TLS counts as recognised only after its whole first record
+   * @param recognised called once, when the first bytes have arrived
+   */
+  constructor(socket: Socket, needsHello: boolean, recognised: (protocol: Protocol) => void) {
+    this.#needsHello = needsHello;
     this.socket = socket;
     this.#recognised = recognised;
     socket.on('error', () => undefined);
     // Reading continues while the connection waits: only a reader notices its end.
     socket.on('data', this.#read);
+  }
+
+  /** Whether its TLS hello names this application protocol (ALPN). */
+  offers(protocol: string): boolean {
+    return this.#first.includes(protocol);
   }
 
   /** Returns the socket, paused, as if nothing had been read from it. */
@@ -42,6 +55,8 @@ export class NewConnection {
     const protocol = this.#isRecognised ? 'tls' : protocolOf(this.#first);
     if (protocol === 'tls' && this.#first.length > firstBytesMax) this.socket.destroy();
     if (protocol === null || this.#isRecognised) return;
+    const waitsForHello = protocol === 'tls' && this.#needsHello;
+    if (waitsForHello && this.#first.length < recordHeadBytes + this.#first.readUInt16BE(3)) return;
     this.#isRecognised = true;
     this.#recognised(protocol);
   };

@@ -46,6 +46,7 @@ import {
 } from '../api/transport-options.js';
 import { ClientAcceptor } from '../clients/client-acceptor.js';
 import { ClientStreams } from '../clients/client-streams.js';
+import type { HttpHandler } from '../clients/http-access.js';
 import { GossipCount } from '../discovery/gossip-count.js';
 import type { GossipTopic } from '../discovery/gossip-topic.js';
 import type { LocalDiscovery } from '../discovery/mdns.js';
@@ -70,7 +71,7 @@ export interface TransportDeps {
    * key. @default not sent */
   readonly run?: string;
   /** Serves connections that speak HTTP, on the same port. @default they are closed */
-  readonly http?: (socket: Socket) => void;
+  readonly http?: HttpHandler;
 }
 
 /**
@@ -163,7 +164,8 @@ class LibP2pTransport implements MeasuredTransport {
         this.#clients.accept(socket, clientId);
       },
       unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
-      ...(deps.http && { http: deps.http }),
+      http: deps.http,
+      certificates: options.certificates,
     });
   }
 
@@ -192,6 +194,7 @@ class LibP2pTransport implements MeasuredTransport {
       await this.#gossip.stop();
       throw listenFault(error, host, port);
     }
+    for (const address of this.#options.httpListen) await this.#acceptor.listen(address);
     const listening = node.getMultiaddrs().map(fromMultiaddr)[0] ?? '';
     const actualPort = Number(listening.slice(listening.lastIndexOf(':') + 1));
     this.#addresses = new OwnAddresses({
@@ -298,6 +301,8 @@ class LibP2pTransport implements MeasuredTransport {
     );
     await stopServerNode(node);
     late.cancel();
+    // Connections to the further ports did not delay the listener.
+    this.#acceptor.cut();
     await this.#gossip?.stop();
   }
 

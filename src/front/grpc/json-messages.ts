@@ -1,14 +1,22 @@
 /**
- * Messages of etcd's API as JSON: names as in the `.proto` files, 64-bit numbers as strings, bytes
+ * Messages as JSON: names as in the `.proto` files, 64-bit numbers as strings, bytes
  * in base64, and no fields with their default. Source: protobuf.dev, "ProtoJSON format".
  */
 
 import { type Field, type MessageType, ProtobufError } from '../../grpc/protobuf.js';
 
-type Json = Readonly<Record<string, unknown>>;
+/** A JSON object. */
+export type Json = Readonly<Record<string, unknown>>;
+
+/** The choices of a call. */
+export interface JsonStyle {
+  readonly bytesAs: 'base64' | 'utf8';
+  /** Whether unknown fields are an error. Otherwise they are ignored. */
+  readonly isStrict: boolean;
+}
 
 /** Converts a message to JSON. */
-export function toJson(type: MessageType, value: Json): Json {
+export function toJson(type: MessageType, value: Json, style: JsonStyle): Json {
   const json: Record<string, unknown> = {};
   for (const name of type.names) {
     const field = type.fields[name] as Field<unknown>;
@@ -16,33 +24,37 @@ export function toJson(type: MessageType, value: Json): Json {
     if (of === undefined) continue;
     if (field.isRepeated) {
       const list = of as readonly unknown[];
-      if (list.length > 0) json[name] = list.map((item) => valueToJson(field, item));
+      if (list.length > 0) json[name] = list.map((item) => valueToJson(field, item, style));
     } else {
       const isDefault = of === field.initial || (of as { readonly length?: number }).length === 0;
-      if (!isDefault) json[name] = valueToJson(field, of);
+      if (!isDefault) json[name] = valueToJson(field, of, style);
     }
   }
   return json;
 }
 
-function valueToJson({ kind, type, valueNames }: Field<unknown>, value: unknown): unknown {
+function valueToJson(
+  { kind, type, valueNames }: Field<unknown>,
+  value: unknown,
+  style: JsonStyle,
+): unknown {
   switch (kind) {
     case 'number':
     case 'id':
       return String(value);
     case 'bytes':
-      return Buffer.from(value as Uint8Array).toString('base64');
+      return Buffer.from(value as Uint8Array).toString(style.bytesAs);
     case 'enum':
       return valueNames?.[value as number] ?? value;
     case 'message':
-      return toJson((type as () => MessageType)(), value as Json);
+      return toJson((type as () => MessageType)(), value as Json, style);
     default:
       return value;
   }
 }
 
-/** Reads a message from JSON. Unknown fields are ignored. @throws ProtobufError */
-export function fromJson(type: MessageType, json: unknown): Json {
+/** Reads a message from JSON. @throws ProtobufError */
+export function fromJson(type: MessageType, json: unknown, style: JsonStyle): Json {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
     throw new ProtobufError('a message is a JSON object');
   }
@@ -52,15 +64,27 @@ export function fromJson(type: MessageType, json: unknown): Json {
     const field = type.fields[name] as Field<unknown>;
     const camelCase = name.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
     const of = given.get(name) ?? given.get(camelCase);
+    given.delete(name);
+    given.delete(camelCase);
     if (of === undefined || of === null) value[name] = field.initial;
-    else if (!field.isRepeated) value[name] = valueFromJson(field, name, of);
-    else if (Array.isArray(of)) value[name] = of.map((item) => valueFromJson(field, name, item));
+    else if (!field.isRepeated) value[name] = valueFromJson(field, name, of, style);
+    else if (Array.isArray(of))
+      value[name] = of.map((item) => valueFromJson(field, name, item, style));
     else throw new ProtobufError(`${name} is a list`);
+  }
+  const [unknown] = given.keys();
+  if (style.isStrict && unknown !== undefined) {
+    throw new ProtobufError(`unknown field "${unknown}": use ${type.names.join(', ') || 'none'}`);
   }
   return value;
 }
 
-function valueFromJson(field: Field<unknown>, name: string, json: unknown): unknown {
+function valueFromJson(
+  field: Field<unknown>,
+  name: string,
+  json: unknown,
+  style: JsonStyle,
+): unknown {
   const { kind, type, valueNames = [] } = field;
   switch (kind) {
     case 'number':
@@ -79,12 +103,18 @@ function valueFromJson(field: Field<unknown>, name: string, json: unknown): unkn
       if (typeof json === 'string') return json;
       break;
     case 'bytes':
-      if (typeof json === 'string' && /^[\w+/-]*={0,2}$/.test(json)) {
-        return new Uint8Array(Buffer.from(json, 'base64'));
+      if (typeof json !== 'string') break;
+      if (style.bytesAs === 'utf8' || isBase64(json)) {
+        return new Uint8Array(Buffer.from(json, style.bytesAs));
       }
-      break;
+      throw new ProtobufError(`${name} is not base64: encode it, or add ?text to the path`);
     default:
-      return fromJson((type as () => MessageType)(), json);
+      return fromJson((type as () => MessageType)(), json, style);
   }
   throw new ProtobufError(`invalid value for ${name}`);
+}
+
+/** Padding is optional. One character alone encodes no byte. */
+function isBase64(text: string): boolean {
+  return /^[\w+/-]*={0,2}$/.test(text) && text.replace(/=+$/, '').length % 4 !== 1;
 }

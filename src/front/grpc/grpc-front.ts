@@ -1,19 +1,20 @@
 /**
- * Serves etcd's v3 API: gRPC over HTTP/2, and JSON over HTTP/1.1. The first bytes of a connection
+ * Serves APIs by gRPC over HTTP/2, and as JSON over HTTP/1.1. The first bytes of a connection
  * show which of them it speaks.
  *
  * Invariant: after `leave` no request reaches the replica any more. Clients are asked to leave
  * first, and resume their watches elsewhere.
  */
 
-import { createHash, randomInt } from 'node:crypto';
 import { createServer, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/usage.js';
-import { GrpcCalls, type GrpcOptions, isGrpc, type Method } from '../../grpc/grpc-calls.js';
+import { GrpcCalls, type GrpcOptions, isGrpc } from '../../grpc/grpc-calls.js';
+import { statusCode } from '../../grpc/grpc-status.js';
+import type { ClientPath, Method } from '../../grpc/methods.js';
 import type { HeaderList } from '../../http2/hpack.js';
 import {
   Http2Connection,
@@ -22,16 +23,10 @@ import {
   type RequestReceiver,
 } from '../../http2/http2-connection.js';
 import type { ReplicaApi } from '../../replica/api.js';
-import { hostOf } from '../../wire/bytes/addresses.js';
 import type { Front } from '../base/front.js';
-import { clusterService, maintenanceService } from './cluster-service.js';
-import { EtcdContext } from './etcd-context.js';
-import { etcdErrors } from './etcd-errors.js';
+import { ServerSession } from '../base/server-session.js';
+import type { Api, Backend } from './api.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
-import { kvService } from './kv-service.js';
-import { leaseService } from './lease-service.js';
-import { electionService, lockService } from './lock-service.js';
-import { watchService } from './watch-service.js';
 
 /** How often connections check their timeouts, milliseconds. */
 const tickMillis = 100;
@@ -43,6 +38,9 @@ const silentMillisMax = 30_000;
  * this time, milliseconds. It is etcd's. */
 const leaderlessMillisMax = 3000;
 
+/** Only etcd's clients ask for that. They compare the text. */
+const noLeader = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
+
 /** While more bytes wait for a client, we do not read from it. */
 const unreadBytesMax = 1024 * 1024;
 
@@ -50,45 +48,54 @@ const unreadBytesMax = 1024 * 1024;
 const messageBytesMax = 2 * 1024 * 1024;
 
 /** What the front works with. */
-export interface EtcdFrontDeps {
+export interface GrpcFrontDeps {
   readonly clock: Clock;
   readonly log: Log;
+  /** Creates the APIs for a replica. */
+  readonly apis: (backend: Backend) => readonly Api[];
+  /** See `foreignPageFault`. */
+  readonly hostNames: readonly string[];
 }
 
-/** The replica in use, and the methods that use it. */
-interface Served {
-  readonly replica: ReplicaApi;
+/** The replica in use, and the APIs that use it. */
+interface Served extends Backend {
+  readonly apis: readonly Api[];
+  /** By path, such as `/etcdserverpb.KV/Range`. */
   readonly methods: ReadonlyMap<string, Method>;
 }
 
-/** The front end for etcd's clients. */
-export class EtcdFront implements Front {
-  readonly #deps: EtcdFrontDeps;
+/** The front end for gRPC and JSON. */
+export class GrpcFront implements Front {
+  readonly #deps: GrpcFrontDeps;
   readonly #options: GrpcOptions;
-  readonly #connections = new Set<EtcdConnection>();
+  readonly #connections = new Set<GrpcConnection>();
   readonly #http: Server;
   /** The HTTP/1.1 connections. */
-  readonly #sockets = new Set<Socket>();
+  readonly #sockets = new Map<Socket, ClientPath>();
   #served: Served | null = null;
   #timer: Timer | null = null;
 
-  constructor(deps: EtcdFrontDeps) {
+  constructor(deps: GrpcFrontDeps) {
     this.#deps = deps;
     const methodAt = (path: string): Method | undefined => this.#served?.methods.get(path);
     this.#options = { methodAt, messageBytesMax, gunzip };
     const gateway: JsonGatewayDeps = {
+      apis: () => this.#served?.apis ?? [],
       methodAt,
       bodyBytesMax: 2 * messageBytesMax,
-      isHealthy: () => this.#served?.replica.leaderless() === null,
-      hasName: (host) => {
-        const { members = [], self } = this.#served?.replica.status() ?? {};
-        const own = members.find(({ peerId }) => peerId === self?.peerId);
-        return own?.addresses.some((address) => hostOf(address) === host) === true;
-      },
+      hostNames: deps.hostNames,
     };
     this.#http = createServer((request, response) => {
-      answerJson(request, response, gateway).catch((error: Error) => {
-        deps.log.error({ error: error.stack ?? error.message }, 'a request could not be answered');
+      const client = this.#sockets.get(request.socket);
+      if (client === undefined) return;
+      answerJson({ request, response, client }, gateway).catch((error: Error) => {
+        // A client may leave before it has sent its whole request.
+        if (request.complete) {
+          deps.log.error(
+            { error: error.stack ?? error.message },
+            'a request could not be answered',
+          );
+        }
         response.destroy();
       });
     });
@@ -99,36 +106,47 @@ export class EtcdFront implements Front {
   }
 
   serve(replica: ReplicaApi): void {
-    this.#served = { replica, methods: methodsOf(replica) };
+    const { clock } = this.#deps;
+    const backend = { replica, clock, session: new ServerSession(replica, clock) };
+    const apis = this.#deps.apis(backend);
+    const methods = new Map<string, Method>();
+    for (const [service, ofService] of apis.flatMap(({ services }) => Object.entries(services))) {
+      for (const [name, method] of Object.entries(ofService)) {
+        methods.set(`/${service}/${name}`, method);
+      }
+    }
+    this.#served = { ...backend, apis, methods };
   }
 
   /** Clients resume their watches at another server. */
   leave(): void {
+    this.#served?.session.stop();
     this.#served = null;
     this.#timer?.cancel();
     this.#timer = null;
     for (const connection of this.#connections) connection.leave();
     this.#connections.clear();
-    for (const socket of this.#sockets) socket.destroy();
+    for (const socket of this.#sockets.keys()) socket.destroy();
   }
 
   usages(): readonly Usage[] {
     return [];
   }
 
-  /** Serves a connection until it closes. */
-  accept(socket: Socket): void {
+  /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
+  accept(socket: Socket, client: ClientPath): void {
     socket.on('error', () => undefined);
     socket.once('data', (first) => {
       if (this.#served === null) socket.destroy();
-      else if (preface.startsWith(String(first.subarray(0, 4)))) this.#acceptHttp2(socket, first);
-      else this.#acceptHttp1(socket, first);
+      else if (preface.startsWith(String(first.subarray(0, 4))))
+        this.#acceptHttp2(socket, client, first);
+      else this.#acceptHttp1(socket, client, first);
     });
     socket.resume();
   }
 
-  #acceptHttp1(socket: Socket, first: Uint8Array): void {
-    this.#sockets.add(socket);
+  #acceptHttp1(socket: Socket, client: ClientPath, first: Uint8Array): void {
+    this.#sockets.set(socket, client);
     socket.once('close', () => this.#sockets.delete(socket));
     socket.pause();
     socket.unshift(first);
@@ -137,8 +155,8 @@ export class EtcdFront implements Front {
     socket.resume();
   }
 
-  #acceptHttp2(socket: Socket, first: Uint8Array): void {
-    const connection = new EtcdConnection(socket, this.#deps, this.#options);
+  #acceptHttp2(socket: Socket, client: ClientPath, first: Uint8Array): void {
+    const connection = new GrpcConnection(socket, this.#deps, new GrpcCalls(this.#options, client));
     this.#connections.add(connection);
     socket.once('close', () => this.#connections.delete(connection));
     connection.receive(first);
@@ -159,44 +177,6 @@ export class EtcdFront implements Front {
   }
 }
 
-function methodsOf(replica: ReplicaApi): ReadonlyMap<string, Method> {
-  let memberId: bigint | null = null;
-  const clusterIds = new Map<string | null, bigint>([[null, 0n]]);
-  const context = new EtcdContext({
-    replica,
-    position: () => {
-      const { clusterId: id, revision, term } = replica;
-      const clusterId = clusterIds.get(id) ?? idOf(id as string);
-      clusterIds.set(id, clusterId);
-      memberId ??= idOf(replica.status().self.peerId);
-      return { clusterId, memberId, revision, term };
-    },
-    leaseId: () => 2 ** 32 + randomInt(2 ** 48 - 1) * 31,
-    idOf,
-  });
-  const services: Readonly<Record<string, Readonly<Record<string, Method>>>> = {
-    'etcdserverpb.KV': kvService(context),
-    'etcdserverpb.Lease': leaseService(context),
-    'etcdserverpb.Watch': watchService(context),
-    'etcdserverpb.Cluster': clusterService(context),
-    'etcdserverpb.Maintenance': maintenanceService(context),
-    'v3lockpb.Lock': lockService(context),
-    'v3electionpb.Election': electionService(context),
-  };
-  const methods = new Map<string, Method>();
-  for (const [service, ofService] of Object.entries(services)) {
-    for (const [name, method] of Object.entries(ofService)) {
-      methods.set(`/${service}/${name}`, method);
-    }
-  }
-  return methods;
-}
-
-/** The first 64 bits of a hash. */
-function idOf(text: string): bigint {
-  return createHash('sha256').update(text).digest().readBigUInt64BE();
-}
-
 function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {
   try {
     return gunzipSync(bytes, { maxOutputLength });
@@ -205,17 +185,17 @@ function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {
   }
 }
 
-class EtcdConnection {
+class GrpcConnection {
   readonly #socket: Socket;
   readonly #log: Log;
   readonly #http2: Http2Connection;
   readonly #calls: GrpcCalls;
   #willFlush = false;
 
-  constructor(socket: Socket, { clock, log }: EtcdFrontDeps, options: GrpcOptions) {
+  constructor(socket: Socket, { clock, log }: GrpcFrontDeps, calls: GrpcCalls) {
     this.#socket = socket;
     this.#log = log;
-    this.#calls = new GrpcCalls(options);
+    this.#calls = calls;
     this.#http2 = new Http2Connection({
       request: (stream, headers, isLast) => this.#request(stream, headers, isLast),
       hasOutput: () => {
@@ -242,7 +222,7 @@ class EtcdConnection {
   }
 
   lostLeader(): void {
-    this.#calls.lostLeader(etcdErrors.noLeader);
+    this.#calls.lostLeader(noLeader);
   }
 
   tick(elapsedMillis: number): void {

@@ -1,0 +1,40 @@
+/**
+ * `quorate etcd`: starts a server with etcd's flags. server/etcd-flags.ts translates them.
+ */
+
+import type { Command } from 'commander';
+import { QuorateError } from '../../base/errors.js';
+import type { GlobalOptions } from '../base/context.js';
+import { type Ending, UsageError } from '../base/faults.js';
+
+/** Adds the command. */
+export function addEtcd(program: Command, ending: Ending): void {
+  program
+    .command('etcd')
+    .description("start a server with etcd's flags and environment variables")
+    .argument('[flags...]', 'such as --name s1 --listen-client-urls http://localhost:2379')
+    .allowUnknownOption()
+    .addHelpText('after', examples)
+    .action(async (words: readonly string[], _options: unknown, command: Command) => {
+      const { translateEtcdFlags } = await import('../../server/etcd-flags.js');
+      const { secretFile } = command.optsWithGlobals<GlobalOptions>();
+      const hasSecret = Boolean(secretFile ?? process.env['QUORATE_SECRET_FILE']);
+      let translation: ReturnType<typeof translateEtcdFlags>;
+      try {
+        translation = translateEtcdFlags({ words, environment: process.env, hasSecret });
+      } catch (error) {
+        throw error instanceof QuorateError ? new UsageError(error.message) : error;
+      }
+      const { runServer } = await import('../../server/process/run.js');
+      ending.code = await runServer({ ...translation.flags, secretFile }, translation.warnings);
+    });
+}
+
+const examples = `
+It also reads ETCD_* variables and --config-file. Flags without a meaning for Quorate cause a
+warning. For Quorate's other settings, use QUORATE_* variables.
+
+Examples:
+  quorate etcd
+  quorate etcd --name s1 --data-dir /var/lib/quorate --listen-client-urls http://localhost:2379
+  quorate etcd --config-file /etc/etcd/etcd.yaml`;

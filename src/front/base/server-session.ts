@@ -1,0 +1,268 @@
+/**
+ * A session that a server holds for clients whose protocols have none. If the leader fails, the
+ * server repeats their writes, and the session applies each of them once. So these clients see a
+ * pause, and no error. Source: Raft thesis 6.3; docs/adr/0069.
+ *
+ * Writes are sent without waiting for each other. After the first error nothing more is sent until
+ * all have come back. Then the open ones are sent again, in order.
+ *
+ * Invariants: a write is applied at most once, and successful writes are applied in the order of
+ * their calls. A write that may have been applied fails only with TIMEOUT. A sequence number that
+ * may be in the log is never given to another write.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
+import { Queue } from '../../base/queue.js';
+import { type Order, withTag } from '../../machine/commands/built-commands.js';
+import type { Command, Reply } from '../../machine/commands/commands.js';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
+import { WireError } from '../../wire/bytes/wire-error.js';
+import { decodeCommand, encodeCommand, retag } from '../../wire/log/command-codec.js';
+
+/** How long a write is repeated, milliseconds. etcd gives up after the same time. */
+const patienceMillis = 7000;
+
+/** The pause before a repeat, milliseconds. The replica itself waits for the next leader. */
+const pauseMillis = 5;
+
+/** Most writes under way: half of the replies that the machine stores for a session. */
+const sentMax = 2048;
+
+/** Most writes that wait behind these, and most bytes of all writes together. */
+const waitingMax = 65_536;
+const bytesMax = 64 * 1024 * 1024;
+
+/** Errors of the replica that soon pass. A leader that hands over its role reports OVERLOADED. */
+const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'LEADER_CHANGED',
+  'DISCONNECTED',
+  'TIMEOUT',
+  'STOPPING',
+  'NOT_LEADER',
+  'OVERLOADED',
+]);
+
+/** Replies of the machine that do not use up the sequence number. */
+const notAdmitted: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'OUT_OF_ORDER',
+  'OVERLOADED',
+  'SESSION_EXPIRED',
+]);
+
+const inDoubt: ErrorInfo = {
+  code: 'TIMEOUT',
+  message: 'the cluster did not confirm the write in time: it may or may not be applied',
+};
+
+const overloaded: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'too many writes wait at this server: nothing was done, try again shortly',
+};
+
+const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
+
+/** Receives the reply of a command. A refusal by the machine is an error, too. */
+export type WriteAnswer = (outcome: Outcome<Reply>) => void;
+
+interface Write {
+  bytes: Uint8Array;
+  /** Null: it has been answered. */
+  answer: WriteAnswer | null;
+  readonly deadline: number;
+  /** 0: it was never sent. */
+  sequence: number;
+  /** An attempt has ended without a known outcome. */
+  isInDoubt: boolean;
+  /** The machine has used up its sequence number. */
+  isApplied: boolean;
+}
+
+/** See the head of the file. */
+export class ServerSession {
+  readonly #replica: Pick<ReplicaApi, 'execute'>;
+  readonly #clock: Clock;
+  /** 0: there is none yet, or it cannot be used any more. */
+  #session = 0;
+  #nextSequence = 1;
+  readonly #waiting = new Queue<Write>();
+  /** By sequence, from the first one that is not known to be applied. */
+  readonly #sent = new Queue<Write>();
+  #bytes = 0;
+  #underWay = 0;
+  #isPaused = false;
+  #isStopped = false;
+
+  constructor(replica: Pick<ReplicaApi, 'execute'>, clock: Clock) {
+    this.#replica = replica;
+    this.#clock = clock;
+  }
+
+  /** Applies a write once. `answer` is called once, perhaps within this call. */
+  execute(order: Order, answer: WriteAnswer): void {
+    const bytes = encoded(withTag(order));
+    if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
+    if (this.#isStopped) return answer({ ok: false, error: stopping });
+    if (this.#waiting.length >= waitingMax || this.#bytes + bytes.length > bytesMax) {
+      return answer({ ok: false, error: overloaded });
+    }
+    this.#bytes += bytes.length;
+    const deadline = this.#clock.monotonicMillis() + patienceMillis;
+    const state = { sequence: 0, isInDoubt: false, isApplied: false };
+    this.#waiting.push({ bytes, answer, deadline, ...state });
+    this.#pump();
+  }
+
+  /** Executes a command that may be applied more than once, in no particular order. */
+  executeRepeatable(
+    command: Exclude<Command, { readonly tag: unknown }>,
+    answer: WriteAnswer,
+  ): void {
+    const bytes = encodeCommand(command);
+    const deadline = this.#clock.monotonicMillis() + patienceMillis;
+    const attempt = (): void => {
+      if (this.#isStopped) return answer({ ok: false, error: stopping });
+      this.#replica.execute(bytes, (outcome) => {
+        const isOver = outcome.ok || !this.#mayRepeat(outcome.error, deadline);
+        if (isOver) answer(withoutRefusal(outcome));
+        else this.#clock.after(pauseMillis, attempt);
+      });
+    };
+    attempt();
+  }
+
+  /** Fails all open writes, and sends nothing more. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const write of this.#sent.drain()) this.#fail(write, inDoubt);
+    for (const write of this.#waiting.drain()) this.#fail(write, stopping);
+  }
+
+  #pump(): void {
+    while (this.#waiting.length > 0 && this.#sent.length < sentMax && !this.#isPaused) {
+      if (this.#session === 0) return this.#register();
+      const write = this.#waiting.shift() as Write;
+      this.#sent.push(write);
+      this.#send(write, this.#nextSequence++);
+    }
+  }
+
+  #register(): void {
+    this.#isPaused = true;
+    this.executeRepeatable({ op: 'registerSession' }, (outcome) => {
+      this.#isPaused = false;
+      if (!outcome.ok) {
+        const error = passing.has(outcome.error.code) ? noLeader(outcome.error) : outcome.error;
+        for (const write of this.#waiting.drain()) this.#fail(write, error);
+      } else if (outcome.value.kind === 'session') {
+        this.#session = outcome.value.session;
+        this.#nextSequence = 1;
+        this.#pump();
+      }
+    });
+  }
+
+  #send(write: Write, sequence: number): void {
+    // The bytes of an earlier attempt may be in the log, where they must not change.
+    if (write.sequence !== 0) write.bytes = Uint8Array.from(write.bytes);
+    write.sequence = sequence;
+    const acknowledgedBelow = this.#sent.at(0)?.sequence ?? sequence;
+    retag(write.bytes, { session: this.#session, sequence, acknowledgedBelow });
+    this.#underWay += 1;
+    this.#replica.execute(write.bytes, (outcome) => {
+      this.#answered(write, outcome);
+      this.#cameBack();
+    });
+  }
+
+  #answered(write: Write, outcome: CommandOutcome): void {
+    const result = withoutRefusal(outcome);
+    if (result.ok || (outcome.ok && !notAdmitted.has(result.error.code))) {
+      write.isApplied = true;
+      while (this.#sent.at(0)?.isApplied === true) this.#sent.shift();
+      this.#finish(write, result);
+      return;
+    }
+    const { error } = result;
+    this.#isPaused = true;
+    if (outcome.ok) {
+      if (error.code === 'SESSION_EXPIRED') this.#session = 0;
+      if (this.#clock.monotonicMillis() >= write.deadline) this.#fail(write, overloaded);
+      return;
+    }
+    // A server that stops also fails what it has forwarded.
+    if (errorTable[error.code].retry === 'session' || error.code === 'STOPPING') {
+      write.isInDoubt = true;
+    }
+    if (!this.#mayRepeat(error, write.deadline)) this.#fail(write, error);
+  }
+
+  #cameBack(): void {
+    this.#underWay -= 1;
+    if (!this.#isPaused) this.#pump();
+    else if (this.#underWay === 0) this.#clock.after(pauseMillis, () => this.#resume());
+  }
+
+  /** Nothing is under way: sends the open writes again. */
+  #resume(): void {
+    this.#sent.filter(({ isApplied }) => !isApplied);
+    const open = this.#sent.drain();
+    const hasGap = open.some(({ answer }) => answer === null);
+    this.#isPaused = false;
+    if (this.#session === 0 || hasGap) this.#renumber(open);
+    else for (const write of open) this.#sent.push(write);
+    // Counted as one more, so that an error within a call does not end the round early.
+    this.#underWay += 1;
+    if (this.#sent.length > 0) for (const write of open) this.#send(write, write.sequence);
+    this.#cameBack();
+  }
+
+  /** Puts the open writes before the waiting ones, so that they get new sequence numbers. */
+  #renumber(open: readonly Write[]): void {
+    if (open.some(({ isInDoubt }) => isInDoubt)) this.#session = 0;
+    else this.#nextSequence = open[0]?.sequence ?? this.#nextSequence;
+    for (const write of [...open, ...this.#waiting.drain()]) {
+      if (write.answer !== null && !write.isInDoubt) this.#waiting.push(write);
+    }
+    for (const write of open) if (write.isInDoubt) this.#fail(write, inDoubt);
+  }
+
+  #mayRepeat({ code }: ErrorInfo, deadline: number): boolean {
+    return passing.has(code) && this.#clock.monotonicMillis() < deadline;
+  }
+
+  #fail(write: Write, error: ErrorInfo): void {
+    this.#finish(write, { ok: false, error: write.isInDoubt ? inDoubt : error });
+  }
+
+  #finish(write: Write, outcome: Outcome<Reply>): void {
+    const { answer } = write;
+    if (answer === null) return;
+    write.answer = null;
+    this.#bytes -= write.bytes.length;
+    answer(outcome);
+  }
+}
+
+/** Encodes a command. The log must get no command that cannot be read, because every server would
+ * have to stop there. */
+function encoded(command: Command): Uint8Array | ErrorInfo {
+  try {
+    const bytes = encodeCommand(command);
+    decodeCommand(bytes);
+    return bytes;
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    return { code: 'TOO_LARGE', message: error.message };
+  }
+}
+
+function withoutRefusal(outcome: CommandOutcome): Outcome<Reply> {
+  if (!outcome.ok || outcome.value.kind !== 'refused') return outcome;
+  return { ok: false, error: outcome.value.error };
+}
+
+/** The error for writes that were never sent, because no session could be opened. */
+function noLeader({ message }: ErrorInfo): ErrorInfo {
+  return { code: 'NO_LEADER', message: `${message}: nothing was done` };
+}

@@ -1,0 +1,85 @@
+/**
+ * etcd's v3 API: its services, their paths as JSON, and its pages for health checks.
+ */
+
+import type { ReplicaApi } from '../../replica/api.js';
+import { type Api, type Backend, isServing, type Page } from '../grpc/api.js';
+import { authService, clusterService, etcdVersion, maintenanceService } from './cluster-service.js';
+import { EtcdContext, type EtcdOptions } from './etcd-context.js';
+import { kvService } from './kv-service.js';
+import { leaseService } from './lease-service.js';
+import { electionService, lockService } from './lock-service.js';
+import { watchService } from './watch-service.js';
+
+/** Methods by the last parts of their paths. Source: etcd's file `rpc.proto`. */
+const paths: Readonly<Record<string, string>> = {
+  'kv/range': 'etcdserverpb.KV/Range',
+  'kv/put': 'etcdserverpb.KV/Put',
+  'kv/deleterange': 'etcdserverpb.KV/DeleteRange',
+  'kv/txn': 'etcdserverpb.KV/Txn',
+  'kv/compaction': 'etcdserverpb.KV/Compact',
+  watch: 'etcdserverpb.Watch/Watch',
+  'lease/grant': 'etcdserverpb.Lease/LeaseGrant',
+  'lease/revoke': 'etcdserverpb.Lease/LeaseRevoke',
+  'kv/lease/revoke': 'etcdserverpb.Lease/LeaseRevoke',
+  'lease/keepalive': 'etcdserverpb.Lease/LeaseKeepAlive',
+  'lease/timetolive': 'etcdserverpb.Lease/LeaseTimeToLive',
+  'kv/lease/timetolive': 'etcdserverpb.Lease/LeaseTimeToLive',
+  'lease/leases': 'etcdserverpb.Lease/LeaseLeases',
+  'kv/lease/leases': 'etcdserverpb.Lease/LeaseLeases',
+  'cluster/member/list': 'etcdserverpb.Cluster/MemberList',
+  'cluster/member/add': 'etcdserverpb.Cluster/MemberAdd',
+  'cluster/member/promote': 'etcdserverpb.Cluster/MemberPromote',
+  'cluster/member/remove': 'etcdserverpb.Cluster/MemberRemove',
+  'cluster/member/update': 'etcdserverpb.Cluster/MemberUpdate',
+  'auth/authenticate': 'etcdserverpb.Auth/Authenticate',
+  'auth/status': 'etcdserverpb.Auth/AuthStatus',
+  'maintenance/downgrade': 'etcdserverpb.Maintenance/Downgrade',
+  'maintenance/transfer-leadership': 'etcdserverpb.Maintenance/MoveLeader',
+  'maintenance/alarm': 'etcdserverpb.Maintenance/Alarm',
+  'maintenance/status': 'etcdserverpb.Maintenance/Status',
+  'maintenance/defragment': 'etcdserverpb.Maintenance/Defragment',
+  'lock/lock': 'v3lockpb.Lock/Lock',
+  'lock/unlock': 'v3lockpb.Lock/Unlock',
+  'election/campaign': 'v3electionpb.Election/Campaign',
+  'election/proclaim': 'v3electionpb.Election/Proclaim',
+  'election/leader': 'v3electionpb.Election/Leader',
+  'election/observe': 'v3electionpb.Election/Observe',
+  'election/resign': 'v3electionpb.Election/Resign',
+};
+
+/** Creates the API for a replica. */
+export function etcdApi(backend: Backend, options: EtcdOptions): Api {
+  const context = new EtcdContext(backend, options);
+  const jsonPaths = ['v3', 'v3beta', 'v3alpha'].flatMap((version) =>
+    Object.entries(paths).map(([path, method]) => [`/${version}/${path}`, method]),
+  );
+  return {
+    services: {
+      'etcdserverpb.KV': kvService(context),
+      'etcdserverpb.Lease': leaseService(context),
+      'etcdserverpb.Watch': watchService(context),
+      'etcdserverpb.Cluster': clusterService(context),
+      'etcdserverpb.Maintenance': maintenanceService(context),
+      'etcdserverpb.Auth': authService(context),
+      'v3lockpb.Lock': lockService(context),
+      'v3electionpb.Election': electionService(context),
+    },
+    jsonPaths: Object.fromEntries(jsonPaths),
+    isStrict: false,
+    pages: pagesOf(backend.replica),
+  };
+}
+
+function pagesOf(replica: ReplicaApi): Readonly<Record<string, () => Page>> {
+  return {
+    '/version': () => ({ status: 200, body: { etcdserver: etcdVersion, etcdcluster: '3.6.0' } }),
+    '/livez': () => ({ status: 200, body: 'ok' }),
+    '/readyz': () =>
+      isServing(replica) ? { status: 200, body: 'ok' } : { status: 503, body: 'no leader' },
+    '/health': () =>
+      isServing(replica)
+        ? { status: 200, body: { health: 'true', reason: '' } }
+        : { status: 503, body: { health: 'false', reason: 'RAFT NO LEADER' } },
+  };
+}

@@ -1,0 +1,56 @@
+/**
+ * The interface between the front end for gRPC and JSON, and the APIs that it serves.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { Clock } from '../../base/clock.js';
+import type { ClientPath, Service } from '../../grpc/methods.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
+import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import type { ServerSession } from '../base/server-session.js';
+
+/** What an API works with. It lasts as long as its replica. */
+export interface Backend {
+  readonly replica: ReplicaApi;
+  /** Executes all writes. */
+  readonly session: ServerSession;
+  readonly clock: Clock;
+}
+
+/** A page for GET requests. A body that is not text is sent as JSON. */
+export interface Page {
+  readonly status: number;
+  readonly body: string | object;
+}
+
+/** Services that belong together. */
+export interface Api {
+  /** By full name, such as `etcdserverpb.KV`. */
+  readonly services: Readonly<Record<string, Service>>;
+  /** The methods that are served as JSON, by path: `/v3/kv/put` is `etcdserverpb.KV/Put`. */
+  readonly jsonPaths: Readonly<Record<string, string>>;
+  /** Whether unknown fields in JSON are an error. Otherwise they are ignored. */
+  readonly isStrict: boolean;
+  readonly pages?: Readonly<Record<string, () => Page>>;
+}
+
+/** The status of the cluster, without addresses that would mislead this client. */
+export function statusFor(replica: ReplicaApi, { isOnThisHost }: ClientPath): ClusterStatus {
+  return isOnThisHost ? replica.status() : statusBeyondHost(replica.status());
+}
+
+/** Whether this server is in a cluster that has a leader. */
+export function isServing(replica: ReplicaApi): boolean {
+  return replica.memberId !== null && replica.leaderless() === null;
+}
+
+/** Returns a reply with the type of its kind, which must be this one. */
+export function replyOf<K extends Reply['kind']>(
+  reply: Reply,
+  kind: K,
+): Extract<Reply, { readonly kind: K }> {
+  assert(reply.kind === kind, `${kind} expected, not ${reply.kind}`);
+  return reply as Extract<Reply, { readonly kind: K }>;
+}

@@ -1,0 +1,210 @@
+/**
+ * Serves gRPC methods as JSON over HTTP/1.1, like etcd's gateway: each method is a POST to a path
+ * of its own, such as `/v3/kv/range`. Responses of a stream are lines of `{"result":…}`. With
+ * `?text` after the path, bytes are UTF-8 text instead of base64.
+ */
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
+import type { Call, ClientPath, Method } from '../../grpc/methods.js';
+import { ProtobufError } from '../../grpc/protobuf.js';
+import { foreignPageFault } from '../base/foreign-page.js';
+import type { Api } from './api.js';
+import { fromJson, type Json, type JsonStyle, toJson } from './json-messages.js';
+
+/** The HTTP status for each gRPC status, as in etcd's gateway. */
+const httpStatus: Readonly<Record<number, number>> = {
+  [statusCode.cancelled]: 499,
+  [statusCode.invalidArgument]: 400,
+  [statusCode.deadlineExceeded]: 504,
+  [statusCode.notFound]: 404,
+  [statusCode.permissionDenied]: 403,
+  [statusCode.resourceExhausted]: 429,
+  [statusCode.failedPrecondition]: 400,
+  [statusCode.aborted]: 409,
+  [statusCode.outOfRange]: 400,
+  [statusCode.unimplemented]: 501,
+  [statusCode.unavailable]: 503,
+  [statusCode.unauthenticated]: 401,
+};
+
+/** What the gateway needs from its front. */
+export interface JsonGatewayDeps {
+  readonly apis: () => readonly Api[];
+  readonly methodAt: (path: string) => Method | undefined;
+  /** Largest body of a request, bytes. */
+  readonly bodyBytesMax: number;
+  /** See `foreignPageFault`. */
+  readonly hostNames: readonly string[];
+}
+
+/** A request, its response and its client. */
+interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly client: ClientPath;
+}
+
+/** Answers one request. */
+export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Promise<void> {
+  const { request, response } = exchange;
+  const [path = '', query] = (request.url ?? '').split('?');
+  const fault = foreignPageFault(request.headers, deps.hostNames);
+  if (fault !== null) {
+    sendError(response, { code: statusCode.permissionDenied, message: fault });
+    return;
+  }
+  // Paths begin with a slash, so they never find a property that all objects have.
+  const api = deps.apis().find(({ jsonPaths, pages }) => jsonPaths[path] ?? pages?.[path]);
+  const page = api?.pages?.[path]?.();
+  if (page !== undefined) {
+    send(response, page.status, page.body);
+    return;
+  }
+  const method = deps.methodAt(`/${api?.jsonPaths[path]}`);
+  if (api === undefined || method === undefined) {
+    sendError(response, { code: statusCode.notFound, message: 'Not Found' });
+    return;
+  }
+  // A page in a browser can send a GET request from an image, without Origin.
+  if (request.method !== 'POST') {
+    sendError(response, { code: statusCode.unimplemented, message: 'Method Not Allowed' });
+    return;
+  }
+  const body = await bodyOf(request, deps.bodyBytesMax);
+  if (body === null) {
+    const message = `the request has more than ${deps.bodyBytesMax} bytes`;
+    sendError(response, { code: statusCode.resourceExhausted, message });
+    return;
+  }
+  // The answer may take long, and a stream may be silent. Afterwards the server sets its time limit
+  // for idle connections again.
+  request.socket.setTimeout(0);
+  const bytesAs = new URLSearchParams(query).has('text') ? 'utf8' : 'base64';
+  const style = { bytesAs, isStrict: api.isStrict } as const;
+  const call = new JsonCall(exchange, method, style);
+  try {
+    serve(method, fromJson(method.request, JSON.parse(body || '{}'), style) as never, call);
+  } catch (error) {
+    if (error instanceof GrpcFailure) call.fail(error.error);
+    else if (error instanceof ProtobufError || error instanceof SyntaxError) {
+      call.fail({ code: statusCode.invalidArgument, message: error.message });
+    } else throw error;
+  }
+}
+
+function serve(method: Method, message: never, call: JsonCall): void {
+  if ('handle' in method) {
+    method.handle(message, call);
+    return;
+  }
+  const receiver = method.open(call);
+  call.onCancelled(() => receiver.cancelled());
+  receiver.message(message);
+  receiver.ended();
+}
+
+async function bodyOf(request: IncomingMessage, bytesMax: number): Promise<string | null> {
+  const parts: Buffer[] = [];
+  let length = 0;
+  for await (const part of request as AsyncIterable<Buffer>) {
+    length += part.length;
+    if (length > bytesMax) return null;
+    parts.push(part);
+  }
+  return Buffer.concat(parts).toString();
+}
+
+function send(response: ServerResponse, status: number, value: string | object): void {
+  const isText = typeof value === 'string';
+  const body = `${isText ? value : JSON.stringify(value)}\n`;
+  response.writeHead(status, {
+    'content-type': isText ? 'text/plain; charset=utf-8' : 'application/json',
+    'content-length': Buffer.byteLength(body),
+  });
+  response.end(body);
+}
+
+function sendError(response: ServerResponse, error: GrpcError): void {
+  send(response, httpStatus[error.code] ?? 500, errorJson(error));
+}
+
+function errorJson({ code, message, details }: GrpcError): Json {
+  return { code, message, ...details };
+}
+
+/** A call whose messages are JSON. */
+class JsonCall implements Call<never> {
+  readonly client: ClientPath;
+  readonly #response: ServerResponse;
+  readonly #method: Method;
+  readonly #style: JsonStyle;
+  #left: () => void = () => undefined;
+  /** The lists of the coming reply, by field, in parts. */
+  readonly #lists = new Map<string, unknown[]>();
+
+  constructor({ response, client }: Exchange, method: Method, style: JsonStyle) {
+    this.client = client;
+    this.#response = response;
+    this.#method = method;
+    this.#style = style;
+    response.on('close', () => {
+      if (!response.writableEnded) this.#left();
+    });
+  }
+
+  get isOver(): boolean {
+    return this.#response.writableEnded || this.#response.destroyed;
+  }
+
+  get queuedBytes(): number {
+    return this.#response.writableLength;
+  }
+
+  onDrained(then: () => void): void {
+    this.#response.on('drain', then);
+  }
+
+  onCancelled(then: () => void): void {
+    this.#left = then;
+  }
+
+  /** A request has only one message. */
+  setPaused(): void {}
+
+  send(message: never): void {
+    if (this.isOver) return;
+    const result = this.#json(message);
+    if (!this.#response.headersSent) {
+      this.#response.writeHead(200, { 'content-type': 'application/json' });
+    }
+    this.#response.write(`${JSON.stringify({ result })}\n`);
+  }
+
+  end(): void {
+    if (!this.isOver) this.#response.end();
+  }
+
+  addToReply(part: never): void {
+    for (const [name, list] of Object.entries(this.#json(part))) {
+      this.#lists.set(name, [...(this.#lists.get(name) ?? []), list]);
+    }
+  }
+
+  reply(message: never): void {
+    if (this.isOver) return;
+    const json = { ...this.#json(message) };
+    for (const [name, parts] of this.#lists) json[name] = [...parts, json[name] ?? []].flat();
+    send(this.#response, 200, json);
+  }
+
+  fail(error: GrpcError): void {
+    if (this.isOver) return;
+    if (!this.#response.headersSent) sendError(this.#response, error);
+    else this.#response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
+  }
+
+  #json(message: never): Json {
+    return toJson(this.#method.response, message, this.#style);
+  }
+}

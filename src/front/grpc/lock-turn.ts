@@ -1,0 +1,121 @@
+/**
+ * Waits at the server until a client has its turn in the queue of a lock. The queue is a range of
+ * keys with leases, and the key that was created first holds the lock.
+ *
+ * Invariants: a client gets its turn only if no older key was in the queue, and its own key still
+ * existed after that. A client that stops waiting gives up a key that its call has created.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { fenced, wholeRange } from '../../machine/commands/built-commands.js';
+import type { Claim, KeyRange, KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
+import type { ClientWatches } from '../../replica/api.js';
+import type { Backend } from './api.js';
+
+/** A place in a queue. */
+export interface Place extends Claim {
+  /** The call has created the key. Otherwise an earlier call has, which may hold the lock. */
+  readonly isNew: boolean;
+}
+
+const lost: ErrorInfo = {
+  code: 'LEASE_NOT_FOUND',
+  message: 'the place in the queue of the lock is lost, because its lease has ended',
+};
+
+/** See the head of the file. */
+export class LockTurn {
+  readonly #backend: Backend;
+  readonly #queue: KeyRange;
+  readonly #place: Place;
+  /** Null: the wait has ended. */
+  #done: ((error: ErrorInfo | null) => void) | null = null;
+  #watches: ClientWatches | null = null;
+
+  constructor(backend: Backend, queue: KeyRange, place: Place) {
+    this.#backend = backend;
+    this.#queue = queue;
+    this.#place = place;
+  }
+
+  /**
+   * @param done called once: with null when it is the client's turn, else with the error.
+   * @param blocked called whenever another client is ahead
+   */
+  wait(done: (error: ErrorInfo | null) => void, blocked: () => void = () => undefined): void {
+    this.#done = done;
+    const before = {
+      ...wholeRange(this.#queue),
+      sortBy: 'create',
+      descending: true,
+      limit: 1,
+      keysOnly: true,
+      maxCreateRevision: this.#place.createRevision - 1,
+    } as const;
+    const look = (): void => {
+      this.#read(before, ([last], revision) => {
+        if (last === undefined) return this.#check();
+        // Only the place right before is watched, so that a deletion does not wake the whole queue.
+        this.#onDeletion(last.key, revision + 1, look);
+        blocked();
+      });
+    };
+    look();
+  }
+
+  /** Ends the wait with an error, and gives up the place. No effect if the wait has ended. */
+  fail(error: ErrorInfo): void {
+    const done = this.#end();
+    if (done === null) return;
+    const { key, isNew } = this.#place;
+    const remove = { op: 'deleteRange', key, end: null, prevKv: false } as const;
+    // If this fails, the place ends with its lease.
+    if (isNew) this.#backend.session.execute(fenced(remove, this.#place), () => done(error));
+    else done(error);
+  }
+
+  /** The client has gone. */
+  readonly cancel = (): void => this.fail({ code: 'DISCONNECTED', message: 'the client has gone' });
+
+  #end(): ((error: ErrorInfo | null) => void) | null {
+    const done = this.#done;
+    this.#done = null;
+    this.#watches?.stop();
+    return done;
+  }
+
+  /** The lease may have expired during the wait. */
+  #check(): void {
+    const { key, createRevision } = this.#place;
+    this.#read(wholeRange({ key, end: null }), ([own]) => {
+      if (own?.createRevision === createRevision) this.#end()?.(null);
+      else this.fail(lost);
+    });
+  }
+
+  #read(op: RangeOp, then: (keys: readonly KeyValue[], revision: number) => void): void {
+    this.#backend.replica.readKeys(op, 'linearizable', (outcome) => {
+      if (this.#done === null) return;
+      if (!outcome.ok) return this.fail(outcome.error);
+      const { result, revision } = outcome.value;
+      assert(result.kind === 'range', 'a range has a result of its kind');
+      then(result.keys, revision);
+    });
+  }
+
+  /** Calls `then` once, when a key is deleted from a revision on, or may have been. */
+  #onDeletion(key: Uint8Array, revision: number, then: () => void): void {
+    const seen = (): void => {
+      watches.stop();
+      then();
+    };
+    const listener = { mayReport: () => true, reported: seen, ended: seen };
+    const watches = this.#backend.replica.watches(listener);
+    this.#watches = watches;
+    const credit = Number.MAX_SAFE_INTEGER;
+    const request = { key, end: null, revision, only: 'delete', previous: false, credit } as const;
+    const error = watches.watch(0, request);
+    if (error !== null) this.fail(error);
+  }
+}

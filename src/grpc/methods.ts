@@ -1,0 +1,96 @@
+/**
+ * How services describe their methods, and how a method sees a call. A call may arrive by gRPC or
+ * as JSON.
+ */
+
+import type { GrpcError } from './grpc-status.js';
+import type { Fields, MessageOf, MessageType, Writable } from './protobuf.js';
+
+/** How a client is connected. */
+export interface ClientPath {
+  /** It runs on the machine of the server, so it may be told loopback addresses. */
+  readonly isOnThisHost: boolean;
+  readonly usesTls: boolean;
+}
+
+/** A call as its method sees it. `R` is the type of its response messages. */
+export interface Call<R> {
+  readonly client: ClientPath;
+  /** The call has a status, or the client has cancelled it. */
+  readonly isOver: boolean;
+  /** Bytes of messages that wait for the client. */
+  readonly queuedBytes: number;
+  /** Calls `then` whenever messages that had to wait have been sent. */
+  onDrained(then: () => void): void;
+  /** Calls `then` if a call with one request ends early: by the client, or by its time limit. */
+  onCancelled(then: () => void): void;
+  /** Sends a message. */
+  send(message: R): void;
+  /** Ends the call with success. */
+  end(): void;
+  /** While a call is paused, it receives no messages, and its client must slow down. */
+  setPaused(isPaused: boolean): void;
+  /** Adds the lists of `part` to those of the coming reply. So a large one is encoded in steps. */
+  addToReply(part: R): void;
+  /** Sends the only message, and ends the call. */
+  reply(message: R): void;
+  /** Ends the call with an error. */
+  fail(error: GrpcError): void;
+}
+
+/** A method with one request. `handle` may throw GrpcFailure. */
+export interface UnaryMethod {
+  readonly request: MessageType;
+  readonly response: MessageType;
+  /** It answers with many messages, by `call.send`. @default it answers with `call.reply` */
+  readonly sendsMany?: true;
+  /** Answers now or later. */
+  readonly handle: (request: never, call: Call<never>) => void;
+}
+
+/** Receives the messages of a client. `message` may throw GrpcFailure. */
+export interface MessageReceiver<T> {
+  message(value: T): void;
+  /** The client sends no more messages. */
+  ended(): void;
+  /** The call has ended early. Nothing can be sent any more. */
+  cancelled(): void;
+}
+
+/** A method in which both sides may send many messages. */
+export interface StreamMethod {
+  readonly request: MessageType;
+  readonly response: MessageType;
+  readonly open: (call: Call<never>) => MessageReceiver<never>;
+}
+
+/** A method of a service. */
+export type Method = UnaryMethod | StreamMethod;
+
+/** The methods of a service by their names. */
+export type Service = Readonly<Record<string, Method>>;
+
+/** Describes a unary method, with the types of its messages. */
+export function unary<Q extends Fields, R extends Fields>(
+  request: MessageType<Q>,
+  response: MessageType<R>,
+  handle: (request: MessageOf<Q>, call: Call<Writable<R>>) => void,
+): UnaryMethod {
+  return { request, response, handle };
+}
+
+/** Describes a method that answers one request with many messages. */
+export function serverStreaming<Q extends Fields, R extends Fields>(
+  ...described: Parameters<typeof unary<Q, R>>
+): UnaryMethod {
+  return { ...unary(...described), sendsMany: true };
+}
+
+/** Describes a streaming method, with the types of its messages. */
+export function streaming<Q extends Fields, R extends Fields>(
+  request: MessageType<Q>,
+  response: MessageType<R>,
+  open: (call: Call<Writable<R>>) => MessageReceiver<MessageOf<Q>>,
+): StreamMethod {
+  return { request, response, open };
+}

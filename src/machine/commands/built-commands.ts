@@ -1,0 +1,181 @@
+/**
+ * Builds commands that the client library and the front ends both need: writes with a fence, a
+ * condition or an idempotency key, and ranges that take several answers. So these mean the same in
+ * every protocol.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { keyBytesMax } from '../../base/limits.js';
+import { utf8Bytes } from '../../base/utf8.js';
+import type { Command, Reply } from './commands.js';
+import type {
+  AddResult,
+  Claim,
+  DeleteRangeOp,
+  DeleteRangeResult,
+  KeyRange,
+  KeyResult,
+  KeyValue,
+  PutOp,
+  PutResult,
+  RangeOp,
+  TxnOp,
+  WriteOp,
+} from './key-commands.js';
+import type { SessionTag } from './session-tag.js';
+
+/** A command that belongs to a session. */
+type Tagged = Extract<Command, { readonly tag: SessionTag | null }>;
+
+/** A command without its session tag. */
+export type Order = Tagged extends infer Each
+  ? Each extends Tagged
+    ? Omit<Each, 'tag'>
+    : never
+  : never;
+
+/** Placeholder for the tag that a command gets when it is sent. */
+const tag: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
+
+/** Adds a placeholder for the session tag. */
+export function withTag(order: Order): Tagged {
+  if (order.op !== 'put' || order.sequential || order.ttlMillis !== undefined)
+    return { ...order, tag };
+  // Most writes are puts, and a spread takes longer than their encoding.
+  const { key, value, lease, prevKv } = order;
+  return { op: 'put', tag, key, value, lease, prevKv };
+}
+
+/** The checked options that make a write idempotent. */
+interface Once {
+  readonly idempotencyKey: string | undefined;
+  readonly idempotencyMillis: number;
+}
+
+/**
+ * Applies the idempotency key of a write, if it has one.
+ * @param call the kind of write, and `target` its stream or key. An idempotency key only counts
+ *   among writes with the same ones, so the stored reply always fits the call.
+ */
+export function once(
+  write: WriteOp,
+  { idempotencyKey, idempotencyMillis: ttlMillis }: Once,
+  call: string,
+  target: string | Uint8Array,
+): Order {
+  if (idempotencyKey === undefined) return write;
+  const isText = typeof target === 'string';
+  const head = utf8Bytes(`${call}\n${idempotencyKey}\n${isText ? target : ''}`);
+  const key = isText ? head : Uint8Array.of(...head, ...target);
+  return { op: 'writeOnce', key, ttlMillis, write };
+}
+
+/** The write, done only if the key has the expected mod revision; undefined: always. */
+export function conditional(
+  op: PutOp | DeleteRangeOp,
+  expected: number | undefined,
+): PutOp | DeleteRangeOp | TxnOp {
+  if (expected === undefined) return op;
+  if (op.op === 'deleteRange' && op.end !== null) {
+    const message =
+      'an expected mod revision is for a single key; a transaction has conditions for more';
+    throw new QuorateError('BAD_REQUEST', message);
+  }
+  const target = { of: 'mod', number: expected } as const;
+  const compare = { key: op.key, end: null, relation: '=', target } as const;
+  const actual = { ...wholeRange({ key: op.key, end: null }), keysOnly: true };
+  return { op: 'txn', compares: [compare], success: [op], failure: [actual] };
+}
+
+/** The operation, done only while the fence is held; undefined: always. */
+export function fenced<Op extends WriteOp>(op: Op, fence: Claim | undefined): Op | TxnOp {
+  if (fence === undefined) return op;
+  const { key, createRevision: number } = fence;
+  const compare = { key, end: null, relation: '=', target: { of: 'create', number } } as const;
+  return { op: 'txn', compares: [compare], success: [op], failure: [] };
+}
+
+/** The error of a write whose fence does not hold. */
+export function fenceLost(): QuorateError {
+  const message = 'the lock or leadership that protects this write is lost: nothing was written';
+  return new QuorateError('FENCED', message);
+}
+
+/** The result of a write, with or without conditions; an error if one of them did not hold; null
+ * for a reply of another kind. */
+export function resultOf<Result extends PutResult | AddResult | DeleteRangeResult>(
+  reply: Reply | KeyResult,
+  kind: Result['kind'],
+): Result | QuorateError | null {
+  if (reply.kind === kind) return reply as Result;
+  if (reply.kind !== 'txn') return null;
+  const [first] = reply.results;
+  // Only a fence that does not hold has an empty result.
+  if (first === undefined) return reply.succeeded ? null : fenceLost();
+  if (first.kind !== 'range') return resultOf(first, kind);
+  if (reply.succeeded) return null;
+  const expected = first.keys[0]?.modRevision ?? 0;
+  const stands = expected === 0 ? 'the key does not exist' : `the key is at revision ${expected}`;
+  return new QuorateError('CONFLICT', `${stands}: the condition does not hold`, { expected });
+}
+
+/** Reads all current keys of a range, ascending. */
+export function wholeRange({ key, end }: KeyRange): RangeOp {
+  return {
+    op: 'range',
+    key,
+    end,
+    revision: 0,
+    limit: 0,
+    sortBy: 'key',
+    descending: false,
+    keysOnly: false,
+    countOnly: false,
+    minModRevision: 0,
+    maxModRevision: 0,
+    minCreateRevision: 0,
+    maxCreateRevision: 0,
+  };
+}
+
+/**
+ * The request for the rest of a range, after an answer that did not hold all of it.
+ * @returns null if nothing is left.
+ */
+export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null {
+  const last = found.at(-1)?.key;
+  const limit = op.limit === 0 ? 0 : op.limit - found.length;
+  if (last === undefined || (op.limit > 0 && limit <= 0)) return null;
+  if (op.sortBy !== 'key') {
+    const message = 'keys that are not sorted by key must fit one reply: give a limit';
+    throw new QuorateError('TOO_LARGE', message);
+  }
+  if (op.descending) return { ...op, limit, end: last };
+  const next = keyAfter(last);
+  return next === null ? null : { ...op, limit, key: next };
+}
+
+/** The first possible key after `key`; null if there is none. */
+export function keyAfter(key: Uint8Array): Uint8Array | null {
+  if (key.length < keyBytesMax) {
+    const next = new Uint8Array(key.length + 1);
+    next.set(key);
+    return next;
+  }
+  const next = prefixEnd(key);
+  return next.length === 0 ? null : next;
+}
+
+/** The first key after all that begin with `prefix`. Empty (to the end) if there is none: for the
+ * empty prefix, and for one of 0xff bytes only. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
+  for (let at = prefix.length - 1; at >= 0; at--) {
+    const byte = prefix[at] as number;
+    if (byte === 0xff) continue;
+    // Copied, because `slice` of a Buffer shares its memory and would change the caller's prefix.
+    const end = new Uint8Array(prefix.subarray(0, at + 1));
+    end[at] = byte + 1;
+    return end;
+  }
+  return new Uint8Array(0);
+}

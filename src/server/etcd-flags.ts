@@ -1,0 +1,220 @@
+/**
+ * Translates etcd's flags, environment variables and configuration file into Quorate's settings. So
+ * a unit file or a static pod only needs another program. Source: etcd's file `etcdmain/help.go`.
+ *
+ * Invariant: a setting that keeps clients out is never ignored. Other settings without a meaning
+ * here cause a warning.
+ */
+
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { QuorateError } from '../base/errors.js';
+import { isLoopbackHost } from '../wire/bytes/addresses.js';
+import type { RawConfig } from './config.js';
+
+/** Quorate's settings, and warnings for the log. */
+export interface Translation {
+  readonly flags: RawConfig;
+  readonly warnings: readonly string[];
+}
+
+/** What etcd would be started with. */
+export interface EtcdStart {
+  readonly words: readonly string[];
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Whether the operator has given the secret of a cluster. */
+  readonly hasSecret: boolean;
+}
+
+/** Settings that only need another name. */
+const renamed: Readonly<Record<string, string>> = {
+  'cert-file': 'certFile',
+  'key-file': 'keyFile',
+  'trusted-ca-file': 'trustedCaFile',
+  'heartbeat-interval': 'heartbeatInterval',
+  'snapshot-count': 'snapshotEntries',
+  'quota-backend-bytes': 'stateBytesMax',
+};
+
+/** Settings that must not be ignored, and what to do instead. */
+const refused: Readonly<Record<string, string>> = {
+  'auto-tls': 'give cert-file and key-file',
+  'client-crl-file': 'remove it, and replace the authority to revoke a certificate',
+  'client-cert-allowed-hostname': 'use an authority that signs only the allowed clients',
+  'force-new-cluster': 'use quorate rescue',
+  discovery: 'list the members in initial-cluster',
+  'discovery-srv': 'list the members in initial-cluster',
+  'discovery-token': 'list the members in initial-cluster',
+};
+
+/** The units of Go's durations, milliseconds. */
+const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+
+/** @throws QuorateError BAD_REQUEST if Quorate cannot do what a setting asks for */
+export function translateEtcdFlags(start: EtcdStart): Translation {
+  const given = new EtcdSettings(start);
+  for (const [name, todo] of Object.entries(refused)) {
+    if (given.take(name) !== undefined) throw wrong(`${name} is not supported: ${todo}`);
+  }
+  const id = given.take('name') ?? 'default';
+  const data = given.take('data-dir') ?? `${id}.etcd`;
+  if (existsSync(join(data, 'member', 'snap'))) {
+    const todo = 'restore a snapshot of it into another folder, as docs/from-etcd.md describes';
+    throw wrong(`${data} contains the data of etcd: ${todo}`);
+  }
+  const flags: Record<string, unknown> = { id, data, mdns: false };
+  for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
+  Object.assign(flags, peerFlags(given, id, start.hasSecret), otherFlags(given));
+  Object.assign(flags, clientFlags(given, flags, start.hasSecret));
+  const ignored = given.rest.join(', ');
+  return { flags, warnings: ignored === '' ? [] : [`these settings have no effect: ${ignored}`] };
+}
+
+/** The port for peers becomes the one port of the server. */
+function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConfig {
+  const [listen = new URL('http://localhost:2380'), ...more] = given.urls('listen-peer-urls');
+  if (more.length > 0) throw wrong('listen-peer-urls: give one URL; 0.0.0.0 is all interfaces');
+  if (listen.protocol === 'https:' && !hasSecret) {
+    const todo = 'create one with quorate secret new FILE, and set QUORATE_SECRET_FILE';
+    throw wrong(`servers trust each other by a secret, not by peer certificates: ${todo}`);
+  }
+  const members = new Map<string, URL[]>();
+  for (const member of given.take('initial-cluster')?.split(',') ?? []) {
+    const [name = '', url = ''] = member.trim().split('=');
+    members.set(name, [...(members.get(name) ?? []), urlOf('initial-cluster', url)]);
+  }
+  if (members.size > 0 && !members.has(id)) throw wrong(`initial-cluster has no member ${id}`);
+  const peers = [...members].flatMap(([name, urls]) => (name === id ? [] : urls));
+  const isNew = given.take('initial-cluster-state') !== 'existing';
+  if (!isNew && peers.length === 0) throw wrong('initial-cluster: list the existing members');
+  return {
+    listen: addressOf(listen),
+    advertise: addressesOf(given.urls('initial-advertise-peer-urls')),
+    peers: addressesOf(peers),
+    expect: isNew && peers.length > 0 ? members.size : undefined,
+    cluster: given.take('initial-cluster-token'),
+    // Without TLS, etcd's ports are open too.
+    open: !hasSecret,
+  };
+}
+
+function clientFlags(given: EtcdSettings, flags: RawConfig, hasSecret: boolean): RawConfig {
+  const named = [...given.urls('listen-client-urls'), ...given.urls('listen-client-http-urls')];
+  const listen = named.length > 0 ? named : [new URL('http://localhost:2379')];
+  const [hasCert, hasCa] = ['certFile', 'trustedCaFile'].map((name) => flags[name] !== undefined);
+  if (given.take('client-cert-auth') !== undefined && !hasCa) {
+    throw wrong('client-cert-auth needs trusted-ca-file');
+  }
+  for (const { protocol, origin, hostname } of listen) {
+    const isLocal = isLoopbackHost(hostname.replace(/^\[|\]$/g, ''));
+    if (protocol === 'https:' && !hasCert) throw wrong(`${origin} needs cert-file and key-file`);
+    if (protocol === 'http:' && (hasCa || (hasCert && !isLocal))) {
+      throw wrong(`${origin}: with these certificates, clients must use TLS: write https`);
+    }
+    if (hasSecret && !hasCa && !isLocal) {
+      throw wrong(`${origin}: in a cluster with a secret, other machines need trusted-ca-file`);
+    }
+  }
+  const advertised = given.urls('advertise-client-urls').map(({ hostname }) => hostname);
+  const allowed = given.take('host-whitelist')?.split(',') ?? [];
+  const names = [...advertised, ...allowed].filter((name) => /^[\w.-]+$/.test(name));
+  return { etcdListen: addressesOf(listen), allowHost: names.join(',') || undefined };
+}
+
+function otherFlags(given: EtcdSettings): RawConfig {
+  const electionTimeoutMin = given.take('election-timeout');
+  const progress = given.take('watch-progress-notify-interval');
+  const [metrics] = given.urls('listen-metrics-urls');
+  if (metrics?.protocol === 'https:') throw wrong('listen-metrics-urls: only http is supported');
+  return {
+    electionTimeoutMin,
+    electionTimeoutMax: electionTimeoutMin && 2 * Number(electionTimeoutMin),
+    watchProgressNotifyInterval: progress && millisOf(progress),
+    metricsListen: metrics && addressOf(metrics),
+    logLevel: given.take('log-level')?.replace(/^(?:panic|fatal)$/, 'error'),
+    logFormat: given.take('log-format')?.replace('console', 'text'),
+  };
+}
+
+/** The settings of etcd. Each is taken once; the rest has no effect. */
+class EtcdSettings {
+  readonly #values = new Map<string, string>();
+
+  constructor({ words, environment }: EtcdStart) {
+    for (const [name, value] of Object.entries(environment)) {
+      if (name.startsWith('ETCD_'))
+        this.#set(name.slice(5).toLowerCase().replaceAll('_', '-'), value);
+    }
+    for (let at = 0; at < words.length; at++) {
+      const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(words[at] as string) ?? [];
+      if (name === undefined) throw wrong(`"${words[at]}" is not a flag of etcd`);
+      const hasNext = words[at + 1]?.startsWith('-') === false;
+      this.#set(name, value ?? (hasNext ? words[++at] : 'true'));
+    }
+    const file = this.take('config-file');
+    if (file === undefined) return;
+    // As in etcd, the file replaces all other settings.
+    this.#values.clear();
+    const { 'client-transport-security': security, ...rest } = readYaml(file);
+    for (const [name, value] of Object.entries({ ...rest, ...(security as object) })) {
+      this.#set(name, value);
+    }
+  }
+
+  /** The settings that were not taken. */
+  get rest(): readonly string[] {
+    return [...this.#values.keys()];
+  }
+
+  take(name: string): string | undefined {
+    const value = this.#values.get(name);
+    this.#values.delete(name);
+    return value;
+  }
+
+  urls(name: string): readonly URL[] {
+    return (this.take(name)?.split(',') ?? []).map((text) => urlOf(name, text.trim()));
+  }
+
+  /** In etcd, empty values, `false` and 0 mean the default. */
+  #set(name: string, value: unknown): void {
+    const plain = name.replace(/^experimental-/, '');
+    const text = String(value ?? '');
+    if (['', 'false', '0'].includes(text) && plain !== 'name') this.#values.delete(plain);
+    else this.#values.set(plain, text);
+  }
+}
+
+function readYaml(path: string): Readonly<Record<string, unknown>> {
+  try {
+    const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
+    return { ...yaml.parse(readFileSync(path, 'utf8')) };
+  } catch (error) {
+    throw wrong(`config-file: ${(error as Error).message.split('\n')[0]}`);
+  }
+}
+
+function urlOf(setting: string, text: string): URL {
+  if (/^https?:\/\/.*:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
+  throw wrong(`${setting}: "${text}" is not a URL such as http://10.0.0.4:2379`);
+}
+
+function addressOf({ hostname, port, protocol }: URL): string {
+  return `${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`;
+}
+
+function addressesOf(urls: readonly URL[]): string | undefined {
+  return urls.map(addressOf).join(',') || undefined;
+}
+
+/** A duration of Go, such as `1m30s`. */
+function millisOf(text: string): number {
+  if (!/^(?:[\d.]+(?:ms|s|m|h))+$/.test(text)) throw wrong(`"${text}" is not a time such as 5s`);
+  const parts = [...text.matchAll(/([\d.]+)([a-z]+)/g)];
+  return parts.reduce((sum, [, count, unit = '']) => sum + Number(count) * (units[unit] ?? 0), 0);
+}
+
+function wrong(message: string): QuorateError {
+  return new QuorateError('BAD_REQUEST', message);
+}

@@ -1,0 +1,85 @@
+/**
+ * etcd's flags as Quorate's settings: those of a static pod, of a file, and those that are refused.
+ */
+
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type EtcdStart, translateEtcdFlags } from '../../src/server/etcd-flags.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'quorate-flags-'));
+test.after(() => rmSync(folder, { recursive: true }));
+
+function translated(line: string, more: Partial<EtcdStart> = {}) {
+  const words = line.split(/\s+/).filter((word) => word !== '');
+  return JSON.parse(
+    JSON.stringify(translateEtcdFlags({ words, environment: {}, hasSecret: false, ...more })),
+  );
+}
+
+test('without flags, it has the ports and the folder of etcd', () => {
+  const flags = { id: 'default', data: 'default.etcd', mdns: false, open: true };
+  const ports = { listen: 'localhost:2380', etcdListen: 'localhost:2379' };
+  assert.equal(translated(''), { flags: { ...flags, ...ports }, warnings: [] });
+});
+
+test('a static pod is translated, and the rest is named', () => {
+  const pod = `--advertise-client-urls=https://cp1.example:2379 --cert-file=s.crt --key-file s.key
+    --client-cert-auth=true --trusted-ca-file=ca.crt --data-dir=/nowhere --name=cp1
+    --experimental-initial-corrupt-check=true --experimental-watch-progress-notify-interval=1m5s
+    --initial-advertise-peer-urls=https://10.0.0.1:2380 --listen-peer-urls=https://10.0.0.1:2380
+    --initial-cluster=cp1=https://10.0.0.1:2380,cp2=https://10.0.0.2:2380,cp3=https://[fd00::3]:2380
+    --listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379 --peer-client-cert-auth
+    --listen-metrics-urls=http://127.0.0.1:2381 --snapshot-count=10000 --auto-tls=false`;
+  const environment = { ETCD_NAME: 'overridden', ETCD_ELECTION_TIMEOUT: '500' };
+  assert.equal(translated(pod, { hasSecret: true, environment }), {
+    flags: {
+      ...{ id: 'cp1', data: '/nowhere', mdns: false, open: false, expect: 3 },
+      ...{ certFile: 's.crt', keyFile: 's.key', trustedCaFile: 'ca.crt' },
+      ...{ listen: '10.0.0.1:2380', advertise: '10.0.0.1:2380', allowHost: 'cp1.example' },
+      peers: '10.0.0.2:2380,[fd00::3]:2380',
+      etcdListen: '127.0.0.1:2379,10.0.0.1:2379',
+      ...{ metricsListen: '127.0.0.1:2381', snapshotEntries: '10000' },
+      ...{ electionTimeoutMin: '500', electionTimeoutMax: 1000 },
+      watchProgressNotifyInterval: 65_000,
+    },
+    warnings: ['these settings have no effect: initial-corrupt-check, peer-client-cert-auth'],
+  });
+});
+
+test('a member of an existing cluster joins, and creates none', () => {
+  const line = '--name b --initial-cluster a=http://a:1,b=http://b:1';
+  const { flags } = translated(`${line} --initial-cluster-state existing`);
+  assert.equal([flags.peers, flags.expect], ['a:1', undefined]);
+});
+
+test('a file replaces the flags', () => {
+  const file = join(folder, 'etcd.yaml');
+  const security = 'client-transport-security: { cert-file: c, key-file: k, auto-tls: false }';
+  writeFileSync(file, `name: filed\nwal-dir:\n${security}\n`);
+  const { flags, warnings } = translated(`--name flagged --data-dir x --config-file ${file}`);
+  assert.equal([flags.id, flags.data, flags.certFile, warnings], ['filed', 'filed.etcd', 'c', []]);
+});
+
+test('what would be less safe than etcd, or would hide its data, is refused', () => {
+  mkdirSync(join(folder, 'old/member/snap'), { recursive: true });
+  const tls = '--cert-file c --key-file k';
+  const rows: readonly (readonly [string, RegExp])[] = [
+    [`--data-dir ${folder}/old`, /contains the data of etcd/],
+    ['--listen-peer-urls https://10.0.0.1:2380', /QUORATE_SECRET_FILE/],
+    ['--client-crl-file revoked.crl', /client-crl-file is not supported/],
+    ['--force-new-cluster', /quorate rescue/],
+    [`${tls} --client-cert-auth`, /needs trusted-ca-file/],
+    [`${tls} --trusted-ca-file ca`, /write https/],
+    ['--listen-client-urls https://localhost:2379', /needs cert-file/],
+    ['--listen-client-urls localhost:2379', /is not a URL/],
+    ['--initial-cluster other=http://a:1', /has no member default/],
+    ['--initial-cluster-state existing', /list the existing members/],
+    ['name', /is not a flag/],
+  ];
+  for (const [line, error] of rows) assert.throws(() => translated(line), error, line);
+});
+
+test.run();
