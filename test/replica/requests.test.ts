@@ -251,6 +251,16 @@ test('a follower that cannot apply a write soon answers it all the same', () => 
   assert.equal(stopped.answers, ['closed', 'closed'], 'they are done');
 });
 
+test('a stop does not claim that a forwarded request was not applied', () => {
+  const stage = new Stage();
+  stage.requests.leaderChanged(2);
+  stage.execute();
+  stage.hasLink = false;
+  stage.execute();
+  stage.requests.stop({ code: 'NOT_LEADER', message: 'a snapshot is being installed' });
+  assert.equal(stage.answers, ['DISCONNECTED', 'NOT_LEADER']);
+});
+
 test('what waits too long for a leader is refused', () => {
   const stage = new Stage();
   stage.execute();

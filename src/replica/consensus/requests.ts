@@ -185,10 +185,11 @@ export class Requests {
     this.#passes = passes;
   }
 
-  /** Ends all waiting requests with `error` and refuses new ones. */
+  /** Ends all waiting requests, and refuses new ones with `error`. */
   stop(error: ErrorInfo): void {
     this.#stopped = error;
-    this.#failUncertain(error, () => true);
+    // `error` says that nothing was done, but the leader may still apply what it has got.
+    this.#failUncertain({ code: 'DISCONNECTED', message: error.message }, () => true);
     // These commands are committed, so they succeeded.
     this.#answerApplying(() => true);
     for (const request of this.#proposed.values()) request.answer({ ok: false, error });
