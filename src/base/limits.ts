@@ -40,6 +40,9 @@ export const streamNameBytesMax = 255;
 /** Longest key of a record, bytes of UTF-8. */
 export const recordKeyBytesMax = 255;
 
+/** Longest idempotency key as a program gives it, bytes of UTF-8. */
+export const idempotencyTextBytesMax = 255;
+
 /** Longest idempotency key, with the name of the stream or key that it belongs to, bytes. */
 export const idempotencyKeyBytesMax = keyBytesMax + 512;
 

@@ -26,6 +26,7 @@ import {
   deliveredAtOnceMax,
   deliveriesMaxDefault,
   idempotencyMillisDefault,
+  idempotencyTextBytesMax,
   leasesPerCommandMax,
   leaseTtlMillisDefault,
   leaseTtlMillisMax,
@@ -171,7 +172,7 @@ const waiting = { ...limits, ...standing, waitMillis: optional(patience) };
 const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);
 const once = {
-  idempotencyKey: stated(line(1, 255)),
+  idempotencyKey: stated(line(1, idempotencyTextBytesMax)),
   idempotencyMillis: optional(ttl, idempotencyMillisDefault),
 };
 const appendOptions = optionsOf<AppendOptions>()({ ...limits, ...appendOpOptions, ...once });

@@ -30,7 +30,8 @@ export interface Call<R> {
   end(): void;
   /** While a call is paused, it receives no messages, and its client must slow down. */
   setPaused(isPaused: boolean): void;
-  /** Adds the lists of `part` to those of the coming reply. So a large one is encoded in steps. */
+  /** Adds to one list of the coming reply, so that a large one is encoded in steps. Each part has
+   * only this list, and the message of `reply` has the other fields. */
   addToReply(part: R): void;
   /** Sends the only message, and ends the call. */
   reply(message: R): void;

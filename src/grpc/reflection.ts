@@ -40,7 +40,6 @@ const FieldDescriptor = new MessageType({
   type: int(5),
   type_name: string(6),
   oneof_index: optional(int(9)),
-  proto3_optional: bool(17),
 });
 
 const EnumValue = new MessageType({ name: string(1), number: optional(int(2)) });
@@ -174,9 +173,9 @@ function describe(
       return { ...plain, type_name: `${typeName(type)}.${own}` };
     }
     if (initial !== undefined) return plain;
-    // An optional field is the only field of a hidden `oneof`.
-    const oneof_index = oneof_decl.push({ name: `_${name}` }) - 1;
-    return { ...plain, oneof_index, proto3_optional: true };
+    // Old compilers do not know the word `optional`. A `oneof` with one field means the same.
+    const oneof_index = oneof_decl.push({ name: `optional_${name}` }) - 1;
+    return { ...plain, oneof_index };
   });
   return { field, enum_type, oneof_decl };
 }

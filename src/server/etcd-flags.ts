@@ -37,11 +37,16 @@ const renamed: Readonly<Record<string, string>> = {
   'quota-backend-bytes': 'stateBytesMax',
 };
 
+const ownAuthority = 'use an authority that signs only the allowed clients';
+
 /** Settings that must not be ignored, and what to do instead. */
 const refused: Readonly<Record<string, string>> = {
   'auto-tls': 'give cert-file and key-file',
   'client-crl-file': 'remove it, and replace the authority to revoke a certificate',
-  'client-cert-allowed-hostname': 'use an authority that signs only the allowed clients',
+  'client-cert-allowed-hostname': ownAuthority,
+  // Their names in the configuration file.
+  'allowed-hostname': ownAuthority,
+  'allowed-cn': ownAuthority,
   'force-new-cluster': 'use quorate rescue',
   discovery: 'list the members in initial-cluster',
   'discovery-srv': 'list the members in initial-cluster',
@@ -65,7 +70,8 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
   }
   const flags: Record<string, unknown> = { id, data, mdns: false };
   for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
-  Object.assign(flags, peerFlags(given, id, start.hasSecret), otherFlags(given));
+  Object.assign(flags, peerFlags(given, id, start.hasSecret));
+  Object.assign(flags, otherFlags(given, flags['heartbeatInterval'] !== undefined));
   Object.assign(flags, clientFlags(given, flags, start.hasSecret));
   const ignored = given.rest.join(', ');
   return { flags, warnings: ignored === '' ? [] : [`these settings have no effect: ${ignored}`] };
@@ -122,8 +128,9 @@ function clientFlags(given: EtcdSettings, flags: RawConfig, hasSecret: boolean):
   return { etcdListen: addressesOf(listen), allowHost: names.join(',') || undefined };
 }
 
-function otherFlags(given: EtcdSettings): RawConfig {
-  const electionTimeoutMin = given.take('election-timeout');
+function otherFlags(given: EtcdSettings, hasHeartbeat: boolean): RawConfig {
+  // A heartbeat that was chosen for etcd fits etcd's default timeout.
+  const electionTimeoutMin = given.take('election-timeout') ?? (hasHeartbeat ? '1000' : undefined);
   const progress = given.take('watch-progress-notify-interval');
   const [metrics] = given.urls('listen-metrics-urls');
   if (metrics?.protocol === 'https:') throw wrong('listen-metrics-urls: only http is supported');

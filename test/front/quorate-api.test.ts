@@ -4,6 +4,7 @@
 
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { loadFileDescriptorSetFromBuffer, type PackageDefinition } from '@grpc/proto-loader';
@@ -149,6 +150,24 @@ test('records that do not fit an answer go back to their group', async () => {
   assert.equal(seqs, [1, 2, 3, 4, 5, 6]);
 });
 
+test('a thousand records that are not consecutive come in one answer', async () => {
+  const pipeline = client.pipeline();
+  for (let at = 0; at < 2000; at++) {
+    pipeline.write({ stream: 'gaps', records: [bytes('a')], delay_millis: (at % 2) * 600_000 });
+  }
+  await pipeline.end().toArray();
+  const consumer = { stream: 'gaps', group: 'g', lease: await newLease(), limit: 1000 };
+  assert.is((await client.call('Receive', consumer)).records.length, 1000);
+});
+
+test('a page of keys fits a client with default settings', async () => {
+  for (const key of 'abcde') {
+    await client.call('Put', { key: bytes(`page/${key}`), value: Buffer.alloc(845_000) });
+  }
+  const { keys, more } = await client.call('Get', { key: bytes('page/'), prefix: true });
+  assert.equal([keys.length, more], [2, true]);
+});
+
 test('keys are written on conditions, read in pages and watched', async () => {
   const prefix = { key: bytes('k/'), prefix: true };
   const watch = client.listen('Watch', prefix)[Symbol.asyncIterator]();
@@ -229,6 +248,44 @@ test('a client that stops waiting for a lock, or whose lease ends, does not get 
   await next.return?.();
 });
 
+test('a cancelled call does not take the lock from its repeat', async () => {
+  const held = await library.lock('repeated');
+  const places = { prefix: 'lock/repeated//' };
+  const changes = library.watch({ ...places, revision: held.token + 1 })[Symbol.asyncIterator]();
+  const request = { name: 'repeated', lease: await newLease() };
+  const giveUp = new AbortController();
+  const first = client.call('Lock', request, giveUp.signal).catch(failureText);
+  await changes.next();
+  const repeat = client.call('Lock', request);
+  await changes.next();
+  giveUp.abort();
+  await first;
+  // The server has handled the cancellation before this write.
+  await client.call('Put', { key: bytes('any') });
+  await held.release();
+  const { key } = await repeat;
+  assert.ok(await library.get(key));
+  await changes.return?.();
+});
+
+test('calls that wait on one HTTP connection all end with it', async () => {
+  await using held = await library.lock('pipelined');
+  const places = { prefix: 'lock/pipelined//', revision: held.token + 1 };
+  const changes = library.watch(places)[Symbol.asyncIterator]();
+  const socket = createConnection(Number(address.split(':')[1]), '127.0.0.1');
+  for (const lease of [await newLease(), await newLease()]) {
+    const body = JSON.stringify({ name: 'pipelined', lease });
+    const head = `POST /v1/lock HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${body.length}`;
+    socket.write(`${head}\r\n\r\n${body}`);
+    await changes.next();
+  }
+  socket.destroy();
+  await changes.next();
+  await changes.next();
+  assert.is((await library.range({ prefix: places.prefix })).count, 1);
+  await changes.return?.();
+});
+
 test('wrong requests are refused, and the server goes on', async () => {
   const key = bytes('k');
   const rows: readonly (readonly [string, object, string?])[] = [
@@ -242,6 +299,8 @@ test('wrong requests are refused, and the server goes on', async () => {
     ['Trim', {}],
     ['Acknowledge', { stream: 's', group: 'g', lease: 1, seqs: [-1] }],
     ['Put', {}],
+    ['Put', { key, idempotency_key: 'a\nb' }],
+    ['Put', { key: Buffer.alloc(300_000), idempotency_key: 'a' }],
     ['Put', { key: Buffer.alloc(5000) }, 'TOO_LARGE'],
     ['Put', { key, value: Buffer.alloc(1_100_000) }, 'TOO_LARGE'],
     ['Put', { key, lease: 1, ttl_millis: 1000 }],
@@ -286,6 +345,8 @@ test('curl appends and follows, as text or base64', async () => {
     ['append', { records: ['hello'] }, 400, /add \?text/],
     ['append?text', { records: ['a'], idempotency: 'x' }, 400, /unknown field .*idempotency_key/],
     ['grant-lease', { ttl_millis: -1 }, 400, /ttl_millis must be from 0/],
+    ['read', { stream: 'half\ud800' }, 400, /invalid value for stream/],
+    ['read', { limit: '1'.repeat(21) }, 400, /invalid value for limit/],
     ['nothing', {}, 404, /Not Found/],
   ];
   for (const [path, body, status, text] of errors) {

@@ -5,8 +5,9 @@
 
 // time limit: 240 s
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -257,6 +258,25 @@ test('rate limiter: all servers together allow exactly the limit in each window'
   for await (const _ of client.watch({ key: 'requests/bob', only: 'delete', revision: 1, signal }))
     break;
   assert.is(await brief.ask('/bob'), 200, 'a new window has begun');
+});
+
+/** Debian's Python, if `make etcd-deps` has installed gRPC for it. */
+const python = '/usr/bin/python3';
+const hasPython = spawnSync(python, ['-c', 'import grpc_tools.protoc, grpc']).status === 0;
+if (!hasPython) console.warn('skipped: gRPC for Python is not installed (make etcd-deps)');
+
+(hasPython ? test : test.skip)('worker.py does each job once, by gRPC', async () => {
+  const { folder, all } = servers;
+  const run = async (server: number, ...words: readonly string[]): Promise<string> => {
+    const env = { ...process.env, PYTHONPATH: folder, QUORATE_TARGETS: all[server]?.address };
+    return (await promisify(execFile)(python, words, { env })).stdout;
+  };
+  const outputs = [`--python_out=${folder}`, `--grpc_python_out=${folder}`];
+  await run(0, '-m', 'grpc_tools.protoc', '-I', 'docs', ...outputs, 'quorate.proto');
+  await run(0, 'docs/examples/worker.py', 'mail');
+  await run(1, 'docs/examples/worker.py', 'mail', 'backup');
+  assert.is(await run(2, 'docs/examples/worker.py'), 'doing mail\ndoing backup\n');
+  assert.is(await run(0, 'docs/examples/worker.py'), '');
 });
 
 test.run();

@@ -65,11 +65,13 @@ test('a file replaces the flags', () => {
 
 test('what would be less safe than etcd, or would hide its data, is refused', () => {
   mkdirSync(join(folder, 'old/member/snap'), { recursive: true });
+  writeFileSync(join(folder, 'names.yaml'), 'client-transport-security: { allowed-cn: [a] }');
   const tls = '--cert-file c --key-file k';
   const rows: readonly (readonly [string, RegExp])[] = [
     [`--data-dir ${folder}/old`, /contains the data of etcd/],
     ['--listen-peer-urls https://10.0.0.1:2380', /QUORATE_SECRET_FILE/],
     ['--client-crl-file revoked.crl', /client-crl-file is not supported/],
+    [`--config-file ${folder}/names.yaml`, /allowed-cn is not supported/],
     ['--force-new-cluster', /quorate rescue/],
     [`${tls} --client-cert-auth`, /needs trusted-ca-file/],
     [`${tls} --trusted-ca-file ca`, /write https/],

@@ -190,10 +190,7 @@ export class ServerSession {
       if (this.#clock.monotonicMillis() >= write.deadline) this.#fail(write, overloaded);
       return;
     }
-    // A server that stops also fails what it has forwarded.
-    if (errorTable[error.code].retry === 'session' || error.code === 'STOPPING') {
-      write.isInDoubt = true;
-    }
+    if (errorTable[error.code].retry === 'session') write.isInDoubt = true;
     if (!this.#mayRepeat(error, write.deadline)) this.#fail(write, error);
   }
 

@@ -214,16 +214,9 @@ class Turn<R> {
   #put(lease: number, first: Taken): void {
     const key = withSuffix(this.#name, `/${lease.toString(16)}`);
     const put = { op: 'put', key, value: this.#value, lease, prevKv: false } as const;
-    const get = wholeRange({ key, end: null });
-    const target = { of: 'create', number: 0 } as const;
-    const compares: readonly Compare[] = [{ key, end: null, relation: '=', target }];
-    const command = { op: 'txn', compares, success: [put], failure: [get] } as const;
-    this.#context.execute(command, this.#call, (reply) => {
-      const { results, revision } = replyOf(reply, 'txn');
-      const [result] = results;
-      const stored = result?.kind === 'range' ? result.keys[0] : undefined;
-      const createRevision = stored?.createRevision ?? revision;
-      this.#await({ key, createRevision, lease, isNew: stored === undefined }, first);
+    this.#context.execute(put, this.#call, (reply) => {
+      const { createRevision, version } = replyOf(reply, 'put');
+      this.#await({ key, createRevision, lease, isNew: version === 1 }, first);
     });
   }
 

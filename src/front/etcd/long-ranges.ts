@@ -2,8 +2,7 @@
  * Answers ranges that do not fit one read of the store. etcd sends them in one response, however
  * large. Each turn of the event loop reads and encodes one page, so that heartbeats continue.
  *
- * Invariant: all pages show the same revision. Only one response is put together at a time, which
- * limits the memory.
+ * Invariant: all pages show the same revision. Only one response is put together at a time.
  */
 
 import { assert } from '../../base/assert.js';
@@ -17,7 +16,7 @@ import { etcdError, etcdErrors } from './etcd-errors.js';
 import type { RangeResponse } from './etcd-messages.js';
 import { keyValue } from './key-requests.js';
 
-/** Most bytes of keys and values in one response. As JSON, they must still fit one string. */
+/** Most bytes of keys and values in one response. */
 const responseBytesMax = 256 * 1024 * 1024;
 
 /** The bytes that a key takes in a response besides its name and value, roughly. */

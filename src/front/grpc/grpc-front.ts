@@ -31,7 +31,7 @@ import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
 /** How often connections check their timeouts, milliseconds. */
 const tickMillis = 100;
 
-/** A JSON connection is closed after this time without data, milliseconds. */
+/** A new or JSON connection is closed after this time without data, milliseconds. */
 const silentMillisMax = 30_000;
 
 /** Clients that ask for it (`hasleader`) are disconnected from a server that has had no leader for
@@ -136,7 +136,10 @@ export class GrpcFront implements Front {
   /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
   accept(socket: Socket, client: ClientPath): void {
     socket.on('error', () => undefined);
+    const late = this.#deps.clock.after(silentMillisMax, () => socket.destroy());
+    socket.once('close', () => late.cancel());
     socket.once('data', (first) => {
+      late.cancel();
       if (this.#served === null) socket.destroy();
       else if (preface.startsWith(String(first.subarray(0, 4))))
         this.#acceptHttp2(socket, client, first);
@@ -147,6 +150,8 @@ export class GrpcFront implements Front {
 
   #acceptHttp1(socket: Socket, client: ClientPath, first: Uint8Array): void {
     this.#sockets.set(socket, client);
+    // Each open request listens for its end.
+    socket.setMaxListeners(0);
     socket.once('close', () => this.#sockets.delete(socket));
     socket.pause();
     socket.unshift(first);

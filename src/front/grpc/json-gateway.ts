@@ -5,12 +5,23 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, Method } from '../../grpc/methods.js';
 import { ProtobufError } from '../../grpc/protobuf.js';
 import { foreignPageFault } from '../base/foreign-page.js';
 import type { Api } from './api.js';
 import { fromJson, type Json, type JsonStyle, toJson } from './json-messages.js';
+
+/** Most bytes of an answer that is put together from parts. */
+const partsBytesMax = 512 * 1024 * 1024;
+
+const jsonType = { 'content-type': 'application/json' };
+
+const tooLarge: GrpcError = {
+  code: statusCode.resourceExhausted,
+  message: 'the answer is too large for JSON: ask for less, or use gRPC',
+};
 
 /** The HTTP status for each gRPC status, as in etcd's gateway. */
 const httpStatus: Readonly<Record<number, number>> = {
@@ -140,21 +151,27 @@ class JsonCall implements Call<never> {
   readonly #method: Method;
   readonly #style: JsonStyle;
   #left: () => void = () => undefined;
-  /** The lists of the coming reply, by field, in parts. */
-  readonly #lists = new Map<string, unknown[]>();
+  readonly #socket: Socket;
+  /** The beginning of the coming reply: one open list, in parts. */
+  readonly #parts: Buffer[] = [];
+  #partsBytes = 0;
 
-  constructor({ response, client }: Exchange, method: Method, style: JsonStyle) {
+  constructor({ request, response, client }: Exchange, method: Method, style: JsonStyle) {
     this.client = client;
     this.#response = response;
     this.#method = method;
     this.#style = style;
-    response.on('close', () => {
+    // A response that waits behind another one on its connection gets no event when that closes.
+    const { socket } = request;
+    const closed = (): void => {
       if (!response.writableEnded) this.#left();
-    });
+    };
+    this.#socket = socket.once('close', closed);
+    response.once('finish', () => socket.off('close', closed));
   }
 
   get isOver(): boolean {
-    return this.#response.writableEnded || this.#response.destroyed;
+    return this.#response.writableEnded || this.#socket.destroyed;
   }
 
   get queuedBytes(): number {
@@ -173,12 +190,10 @@ class JsonCall implements Call<never> {
   setPaused(): void {}
 
   send(message: never): void {
-    if (this.isOver) return;
-    const result = this.#json(message);
-    if (!this.#response.headersSent) {
-      this.#response.writeHead(200, { 'content-type': 'application/json' });
-    }
-    this.#response.write(`${JSON.stringify({ result })}\n`);
+    const text = this.#text(message);
+    if (text === null) return this.#left();
+    if (!this.#response.headersSent) this.#response.writeHead(200, jsonType);
+    this.#response.write(`{"result":${text}}\n`);
   }
 
   end(): void {
@@ -186,16 +201,29 @@ class JsonCall implements Call<never> {
   }
 
   addToReply(part: never): void {
-    for (const [name, list] of Object.entries(this.#json(part))) {
-      this.#lists.set(name, [...(this.#lists.get(name) ?? []), list]);
-    }
+    const text = this.#text(part);
+    if (text === null || text === '{}') return;
+    // The text is `{"name":[…]}`.
+    const open = text.slice(0, -2);
+    const next = Buffer.from(
+      this.#parts.length === 0 ? open : `,${open.slice(open.indexOf('[') + 1)}`,
+    );
+    this.#parts.push(next);
+    this.#partsBytes += next.length;
+    if (this.#partsBytes > partsBytesMax) this.fail(tooLarge);
   }
 
   reply(message: never): void {
-    if (this.isOver) return;
-    const json = { ...this.#json(message) };
-    for (const [name, parts] of this.#lists) json[name] = [...parts, json[name] ?? []].flat();
-    send(this.#response, 200, json);
+    const text = this.#text(message);
+    if (text === null) return;
+    const afterList = text === '{}' ? ']}' : `],${text.slice(1)}`;
+    const last = Buffer.from(`${this.#parts.length === 0 ? text : afterList}\n`);
+    this.#response.writeHead(200, {
+      ...jsonType,
+      'content-length': this.#partsBytes + last.length,
+    });
+    for (const part of this.#parts) this.#response.write(part);
+    this.#response.end(last);
   }
 
   fail(error: GrpcError): void {
@@ -204,7 +232,16 @@ class JsonCall implements Call<never> {
     else this.#response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
   }
 
-  #json(message: never): Json {
-    return toJson(this.#method.response, message, this.#style);
+  /** A message as JSON; null: the call is over. */
+  #text(message: never): string | null {
+    if (this.isOver) return null;
+    try {
+      return JSON.stringify(toJson(this.#method.response, message, this.#style));
+    } catch (error) {
+      // The changes of one revision can be longer than the longest string.
+      if (!(error instanceof RangeError)) throw error;
+      this.fail(tooLarge);
+      return null;
+    }
   }
 }

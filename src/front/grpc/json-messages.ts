@@ -90,9 +90,9 @@ function valueFromJson(
     case 'number':
     case 'id':
     case 'enum': {
-      const known = valueNames.indexOf(String(json));
+      const known = valueNames.indexOf(json as string);
       if (known >= 0) return known;
-      if (!/^-?\d+$/.test(String(json))) break;
+      if (typeof json === 'object' || !/^-?\d{1,20}$/.test(String(json))) break;
       const number = Number(json);
       return kind === 'id' && !Number.isSafeInteger(number) ? BigInt(json as string) : number;
     }
@@ -100,7 +100,7 @@ function valueFromJson(
       if (typeof json === 'boolean') return json;
       break;
     case 'string':
-      if (typeof json === 'string') return json;
+      if (typeof json === 'string' && json.isWellFormed()) return json;
       break;
     case 'bytes':
       if (typeof json !== 'string') break;

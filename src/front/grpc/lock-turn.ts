@@ -3,19 +3,20 @@
  * keys with leases, and the key that was created first holds the lock.
  *
  * Invariants: a client gets its turn only if no older key was in the queue, and its own key still
- * existed after that. A client that stops waiting gives up a key that its call has created.
+ * existed after that. A client that stops waiting gives up a key that its call has created,
+ * unless a repeat of the call has written the key since. That repeat may hold the lock.
  */
 
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { fenced, wholeRange } from '../../machine/commands/built-commands.js';
+import { conditional, wholeRange } from '../../machine/commands/built-commands.js';
 import type { Claim, KeyRange, KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
 import type { Backend } from './api.js';
 
 /** A place in a queue. */
 export interface Place extends Claim {
-  /** The call has created the key. Otherwise an earlier call has, which may hold the lock. */
+  /** The call has created the key. Otherwise it must have written the key again. */
   readonly isNew: boolean;
 }
 
@@ -68,10 +69,11 @@ export class LockTurn {
   fail(error: ErrorInfo): void {
     const done = this.#end();
     if (done === null) return;
-    const { key, isNew } = this.#place;
+    const { key, createRevision, isNew } = this.#place;
     const remove = { op: 'deleteRange', key, end: null, prevKv: false } as const;
     // If this fails, the place ends with its lease.
-    if (isNew) this.#backend.session.execute(fenced(remove, this.#place), () => done(error));
+    if (isNew)
+      this.#backend.session.execute(conditional(remove, createRevision), () => done(error));
     else done(error);
   }
 

@@ -4,7 +4,13 @@
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import { counterMax, idempotencyMillisDefault } from '../../base/limits.js';
+import {
+  counterMax,
+  idempotencyMillisDefault,
+  idempotencyTextBytesMax,
+} from '../../base/limits.js';
+import { isOneLine } from '../../base/one-line.js';
+import { utf8Length } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type { Call, Method, Service } from '../../grpc/methods.js';
 import type { ValueOf } from '../../grpc/protobuf.js';
@@ -89,8 +95,11 @@ export function checkNumbers<T>(value: T, name = ''): T {
   return value;
 }
 
-/** The options for `once`. An empty key is none. */
+/** The options for `once`. An empty key is none. @throws GrpcFailure */
 export function idempotency(key: string): Parameters<typeof once>[1] {
+  if (!isOneLine(key) || utf8Length(key) > idempotencyTextBytesMax) {
+    throw badRequest(`idempotency_key is one line of at most ${idempotencyTextBytesMax} bytes`);
+  }
   return { idempotencyKey: key || undefined, idempotencyMillis: idempotencyMillisDefault };
 }
 

@@ -133,12 +133,13 @@ class Reception {
     this.#backend.replica.readRecords(this.#request.stream, range, 'stale', (outcome) => {
       if (!outcome.ok && outcome.error.code !== 'TRIMMED')
         this.#call.fail(grpcError(outcome.error));
-      if (!outcome.ok) return this.#answer(seqs, deliveries);
+      if (!outcome.ok || outcome.value.records.length === 0) return this.#answer(seqs, deliveries);
       for (const record of outcome.value.records) {
         this.#records.push(record);
         this.#bytes += record.data.length;
       }
-      this.#read(seqs, deliveries);
+      // Reads from memory answer within the call, and there may be a thousand runs.
+      this.#backend.clock.afterTurn(() => this.#read(seqs, deliveries));
     });
   }
 

@@ -40,6 +40,9 @@ import * as messages from './messages.js';
 
 type WatchResponse = Writable<typeof messages.WatchResponse.fields>;
 
+/** No more keys are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
+const pageBytesMax = 1024 * 1024;
+
 /** The methods by their names. @param valueBytesMax the largest value */
 export function keyMethods(backend: Backend, valueBytesMax: number): Service {
   const { replica, session } = backend;
@@ -49,7 +52,8 @@ export function keyMethods(backend: Backend, valueBytesMax: number): Service {
       const op = { ...wholeRange(rangeAfter(rangeOf(request), request.after)), limit, revision };
       const answer = orFail(call, ({ revision: newest, result }: KeysRead) => {
         assert(result.kind === 'range', 'a range has a result of its kind');
-        const { keys, more } = result;
+        const keys = firstPage(result.keys);
+        const more = result.more || keys.length < result.keys.length;
         call.reply({ keys: keys.map(keyValueOf), more, revision: revision || newest });
       });
       replica.readKeys(op, stale ? 'stale' : 'linearizable', answer);
@@ -110,6 +114,15 @@ function rangeAfter(range: KeyRange, after: Uint8Array): KeyRange {
   return key === null ? { key: after, end: after } : { key, end: range.end };
 }
 
+function firstPage(keys: readonly KeyValue[]): readonly KeyValue[] {
+  let bytes = 0;
+  const last = keys.findIndex(({ key, value }) => {
+    bytes += key.length + value.length;
+    return bytes >= pageBytesMax;
+  });
+  return last < 0 ? keys : keys.slice(0, last + 1);
+}
+
 function keyValueOf(stored: KeyValue): Writable<typeof messages.KeyValue.fields> {
   const { key, value, createRevision, modRevision, version, lease } = stored;
   return { key, value, create_revision: createRevision, mod_revision: modRevision, version, lease };
@@ -130,23 +143,20 @@ function written<Result extends PutResult | DeleteRangeResult>(
   });
 }
 
-/** Sends the changes from a revision on, each revision in one message. */
+/** Sends the changes from a revision on. */
 function watch(
   backend: Backend,
   range: KeyRange,
   revision: number,
   call: Call<WatchResponse>,
 ): void {
-  let changes: Writable<typeof messages.Change.fields>[] = [];
   const watches = backend.replica.watches({
     mayReport: () => call.queuedBytes < queuedBytesMax,
     reported: (_id, { revision, rows, more }) => {
-      for (const { kind, pair } of rows) {
-        changes.push({ key: keyValueOf(pair), deleted: kind === 'delete' });
-      }
-      if (more) return;
-      call.send({ revision, changes });
-      changes = [];
+      const changes = rows.map(({ kind, pair }) => {
+        return { key: keyValueOf(pair), deleted: kind === 'delete' };
+      });
+      call.send({ revision, changes, more });
     },
     ended: (_id, error) => call.fail(grpcError(error)),
   });

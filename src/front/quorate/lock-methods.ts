@@ -19,6 +19,7 @@ import { badRequest, claimOf, grpcError, orFail, whileServing } from './calls.js
 import * as messages from './messages.js';
 
 type LockRequest = ValueOf<typeof messages.LockRequest>;
+type LockCall = Call<Writable<typeof messages.Fence.fields>>;
 
 const locked: ErrorInfo = { code: 'LOCKED', message: 'another client holds the lock' };
 
@@ -63,12 +64,7 @@ export function lockMethods(backend: Backend): Service {
         throw badRequest(`the name of a lock is one line of ${size}, without // or a / at its end`);
       }
       if (lease === 0) throw badRequest('a lock needs a lease: call GrantLease first');
-      const entered = orFail(call, (reply: Reply) => {
-        const place = placeOf(request, reply);
-        if (place === null) call.fail(grpcError(semaphore));
-        else awaitTurn(backend, request, place, call);
-      });
-      session.execute(entering(request), entered);
+      enter(backend, request, call);
     }),
 
     Unlock: unary(messages.Fence, messages.Empty, (fence, call) => {
@@ -77,6 +73,24 @@ export function lockMethods(backend: Backend): Service {
       session.execute(fenced(remove, claimOf(fence)), answer);
     }),
   };
+}
+
+/** Takes a place, or takes over the one that the lease has, and waits for its turn. */
+function enter(backend: Backend, request: LockRequest, call: LockCall): void {
+  const entered = orFail(call, (reply: Reply) => {
+    const place = placeOf(request, reply);
+    if (place === null) return call.fail(grpcError(semaphore));
+    if (place.isNew) return awaitTurn(backend, request, place, call);
+    // After this write, the earlier call no longer deletes the key when it ends.
+    const { value, lease } = request;
+    const put = { op: 'put', key: place.key, value, lease, prevKv: false } as const;
+    const written = orFail(call, (again: Reply) => {
+      if (replyOf(again, 'txn').succeeded) awaitTurn(backend, request, place, call);
+      else if (!call.isOver) enter(backend, request, call);
+    });
+    backend.session.execute(fenced(put, place), written);
+  });
+  backend.session.execute(entering(request), entered);
 }
 
 /** The places of a lock. A colon comes after all digits. */
@@ -88,7 +102,7 @@ function queueOf(name: string): KeyRange {
  * a client that repeats its call does not wait for itself. */
 function entering({ name, lease, value }: LockRequest): TxnOp {
   const queue = queueOf(name);
-  const enter: TxnOp = {
+  const take: TxnOp = {
     op: 'txn',
     compares: [{ ...queue, relation: '!=', target: { of: 'lease', number: lease } }],
     success: [{ op: 'put', key: queue.key, sequential: true, value, lease, prevKv: false }],
@@ -96,14 +110,14 @@ function entering({ name, lease, value }: LockRequest): TxnOp {
   };
   const ofSemaphores = { key: queue.end as Uint8Array, end: utf8Bytes(`lock/${name}//~`) };
   const none = { ...ofSemaphores, relation: '=', target: { of: 'version', number: 0 } } as const;
-  return { op: 'txn', compares: [none], success: [enter], failure: [] };
+  return { op: 'txn', compares: [none], success: [take], failure: [] };
 }
 
 /** The place that `entering` has taken or found; null: the name is that of a semaphore. */
 function placeOf({ name, lease }: LockRequest, reply: Reply): Place | null {
   const { results, revision } = replyOf(reply, 'txn');
-  const [enter] = results;
-  const [result] = enter?.kind === 'txn' ? enter.results : [];
+  const [take] = results;
+  const [result] = take?.kind === 'txn' ? take.results : [];
   if (result?.kind === 'put') {
     const key = sequentialKey(queueOf(name).key, revision);
     return { key, createRevision: revision, isNew: true };
@@ -116,7 +130,7 @@ function awaitTurn(
   backend: Backend,
   { name, wait_millis: waitMillis = Number.POSITIVE_INFINITY }: LockRequest,
   place: Place,
-  call: Call<Writable<typeof messages.Fence.fields>>,
+  call: LockCall,
 ): void {
   const turn = new LockTurn(backend, queueOf(name), place);
   let timer: Timer | null = null;

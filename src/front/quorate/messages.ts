@@ -161,6 +161,7 @@ export const Change = new MessageType({ key: message(1, KeyValue), deleted: bool
 export const WatchResponse = new MessageType({
   revision: int(1),
   changes: repeated(message(2, Change)),
+  more: bool(3),
 });
 
 export const GrantLeaseRequest = new MessageType({ ttl_millis: int(1) });

@@ -42,6 +42,9 @@ const defaultStream = 'log';
 /** Records in the answer to a read without a limit. */
 const readLimitDefault = 1000;
 
+/** With long keys, more would exceed the 4 MiB that gRPC's clients accept by default. */
+const readLimitMax = 5000;
+
 /** Most appends of one pipeline that are under way, and their most bytes. */
 const pipelinedMax = 1024;
 const pipelinedBytesMax = 4 * 1024 * 1024;
@@ -62,7 +65,7 @@ export function streamMethods(backend: Backend, recordBytesMax: number): Service
 
     Read: unary(messages.ReadRequest, ReadResponse, (request, call) => {
       const { stream, from_seq: seq, backwards, key, stale } = request;
-      const limit = request.limit || readLimitDefault;
+      const limit = Math.min(request.limit || readLimitDefault, readLimitMax);
       const range = { from: { seq }, backwards, limit, bytesMax: 0, ...(key !== '' && { key }) };
       const answer = orFail(call, (read: RecordsRead) => call.reply(readResponse(read)));
       replica.readRecords(stream || defaultStream, range, stale ? 'stale' : 'linearizable', answer);

@@ -64,9 +64,11 @@ export function once(
   target: string | Uint8Array,
 ): Order {
   if (idempotencyKey === undefined) return write;
-  const isText = typeof target === 'string';
-  const head = utf8Bytes(`${call}\n${idempotencyKey}\n${isText ? target : ''}`);
-  const key = isText ? head : Uint8Array.of(...head, ...target);
+  const head = utf8Bytes(`${call}\n${idempotencyKey}\n`);
+  const tail = typeof target === 'string' ? utf8Bytes(target) : target;
+  const key = new Uint8Array(head.length + tail.length);
+  key.set(head);
+  key.set(tail, head.length);
   return { op: 'writeOnce', key, ttlMillis, write };
 }
 

@@ -35,6 +35,9 @@ export function exposureFault(config: Exposed): string | null {
 
 /** The warning to log at each start; null: none. */
 export function exposureWarning(config: Exposed): string | null {
-  if (unprotected(config) === null) return null;
-  return 'this server is open: anyone who can reach this port can join, read and write';
+  if (unprotected(config) !== null) {
+    return 'this server is open: anyone who can reach this port can join, read and write';
+  }
+  if (config.secret !== null || config.trustedCaFile === null) return null;
+  return 'without a secret, programs on this machine can use the library without a certificate';
 }
