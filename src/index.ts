@@ -13,6 +13,7 @@ export {
   QuorateError,
   type Retry,
 } from './base/errors.js';
+export type { LeaseId } from './base/lease-id.js';
 export type { Log, LogFields } from './base/log.js';
 export type { Lease } from './client/calls/lease.js';
 export type { Leadership, Lock } from './client/calls/lock-calls.js';

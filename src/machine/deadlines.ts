@@ -8,6 +8,8 @@
 
 import sortedBTree from 'sorted-btree';
 
+type AnyId = number | bigint | string;
+
 /** A row of the table. It is never changed, only replaced. */
 export interface Deadline<Id> {
   readonly id: Id;
@@ -28,7 +30,7 @@ export interface Timed {
 const endedAtOnceMax = 1000;
 
 /** See the head of the file. */
-export class Deadlines<Row extends Deadline<number | string>> {
+export class Deadlines<Row extends Deadline<AnyId>> {
   readonly #rows = new sortedBTree.default<Row['id'], Row>(undefined, compareIds);
   /** Rows with a known end, the earliest first. */
   readonly #ends = new sortedBTree.default<Row, undefined>(undefined, compareEnds);
@@ -53,8 +55,8 @@ export class Deadlines<Row extends Deadline<number | string>> {
     return this.#rows.get(id);
   }
 
-  /** Ids in ascending order. */
-  idsFrom(first: Row['id']): Iterable<Row['id']> {
+  /** Ids in ascending order. @param first undefined: all */
+  idsFrom(first: Row['id'] | undefined): Iterable<Row['id']> {
     return this.#rows.keys(first);
   }
 
@@ -107,11 +109,11 @@ export class Deadlines<Row extends Deadline<number | string>> {
   }
 }
 
-function compareIds(a: number | string, b: number | string): number {
+function compareIds(a: AnyId, b: AnyId): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }
 
-function compareEnds(a: Deadline<number | string>, b: Deadline<number | string>): number {
+function compareEnds(a: Deadline<AnyId>, b: Deadline<AnyId>): number {
   return (a.endMillis as number) - (b.endMillis as number) || compareIds(a.id, b.id);
 }

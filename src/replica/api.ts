@@ -6,6 +6,7 @@
  */
 
 import type { ErrorInfo } from '../base/errors.js';
+import type { LeaseId } from '../base/lease-id.js';
 import type { Usage } from '../base/usage.js';
 import type { Reply, StreamState } from '../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
@@ -95,7 +96,7 @@ export interface KeysRead {
 
 /** Lease ids in rising order. */
 export interface LeasesListed {
-  readonly leases: readonly number[];
+  readonly leases: readonly LeaseId[];
   /** Whether more follow. */
   readonly more: boolean;
 }
@@ -203,13 +204,13 @@ export interface ReplicaApi {
   ): void;
   /** The state of a lease; LEASE_NOT_FOUND when it does not exist. `withKeys` adds its keys. */
   lease(
-    asked: { readonly lease: number; readonly withKeys: boolean },
+    asked: { readonly lease: LeaseId; readonly withKeys: boolean },
     consistency: Consistency,
     answer: (outcome: Outcome<LeaseStatus>) => void,
   ): void;
   /** Lease ids above `after` in rising order, at most `leasesPerCommandMax` (base/limits). */
   leases(
-    page: { readonly after: number; readonly limit: number },
+    page: { readonly after: LeaseId; readonly limit: number },
     consistency: Consistency,
     answer: (outcome: Outcome<LeasesListed>) => void,
   ): void;

@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { readLeaseId } from '../../src/cli/base/arguments.js';
 import * as commands from '../../src/cli/locks/lease-commands.js';
 import { CommandStage, closeStages } from './command-stage.js';
 
@@ -36,6 +37,27 @@ test('a lease is granted, renewed, looked at, listed and revoked', async () => {
     /^error: lease 7 does not exist/,
   );
   assert.match((await say((c) => commands.showLease(c, 7, 'linearizable')))[0] ?? '', /^error: /);
+});
+
+test('the ids of etcd are read, listed in order, and exact in JSON', async () => {
+  const stage = new CommandStage();
+  const ids = ['-9223372036854775808', '-5', '7', '4611686018427387904', '4611686018427387905'];
+  for (const id of ids) {
+    await stage.client.copyLease(readLeaseId(id), 90_000);
+  }
+  assert.equal(await stage.run((c) => commands.listLeases(c, 'stale')), ids);
+  assert.equal(await stage.client.leases({ after: 2n ** 62n }), {
+    leases: [2n ** 62n + 1n],
+    more: false,
+  });
+  await stage.client.put('a', '', { lease: 2n ** 62n + 1n });
+  assert.is((await stage.client.get('a'))?.lease, 2n ** 62n + 1n);
+  assert.equal(await stage.run((c) => commands.keepAlive(c, 7n, true)), [
+    'lease 7 renewed for 90 s',
+  ]);
+  const [revoked] = await stage.run((c) => commands.revokeLease(c, 2n ** 62n + 1n), true);
+  assert.is(revoked, '{"lease":"4611686018427387905","keys":1,"revision":3}');
+  for (const wrong of ['0', '9223372036854775808', '1e3']) assert.throws(() => readLeaseId(wrong));
 });
 
 test('a lease is left alone for a third of its life, but no longer than timers can', () => {

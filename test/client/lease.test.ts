@@ -6,10 +6,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
+import type { LeaseId } from '../../src/base/lease-id.js';
 import type { MemoryCluster } from './memory-cluster.js';
 import { error, errorOf, three, world } from './world.js';
 
-const keepalives = ({ applied }: MemoryCluster): readonly (readonly number[])[] =>
+const keepalives = ({ applied }: MemoryCluster): readonly (readonly LeaseId[])[] =>
   applied.flatMap((command) => (command.op === 'renewLeases' ? [command.leases] : []));
 
 test('a lease is granted, looked at, listed and revoked', async () => {

@@ -6,6 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../src/base/errors.js';
+import type { LeaseId } from '../../src/base/lease-id.js';
 import { Rng } from '../../src/base/rng.js';
 import { KeyCalls } from '../../src/client/calls/key-calls.js';
 import type { Lock } from '../../src/client/calls/lock-calls.js';
@@ -27,7 +28,7 @@ function clientOf(cluster: MemoryCluster, options: Partial<ConnectOptions> = {})
 
 /** Locks whose holders renew them without success. */
 class CutOff {
-  readonly #leases = new Set<number>();
+  readonly #leases = new Set<LeaseId>();
 
   constructor(cluster: MemoryCluster) {
     cluster.fate = (command) => {
@@ -36,7 +37,7 @@ class CutOff {
     };
   }
 
-  has(lease: number): boolean {
+  has(lease: LeaseId): boolean {
     return this.#leases.has(lease);
   }
 

@@ -46,7 +46,7 @@ revoked.revoke();
 
 /** What no argument can be. */
 export const neverRight: Readonly<Record<string, unknown>> = {
-  'a bigint': 7n,
+  'a bigint beyond 64 bits': 2n ** 63n,
   'a symbol': Symbol('name'),
   'a function': () => 'name',
   'no number': Number.NaN,

@@ -3,6 +3,7 @@
  * so that calls meet each other, and some calls are wrong on purpose.
  */
 
+import type { LeaseId } from '../../src/base/lease-id.js';
 import type { Rng } from '../../src/base/rng.js';
 import * as messages from '../../src/front/etcd/etcd-messages.js';
 import type { Fields, MessageType } from '../../src/grpc/protobuf.js';
@@ -25,6 +26,9 @@ const types = {
   'Lease/LeaseTimeToLive': [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse],
   'Lease/LeaseLeases': [messages.Empty, messages.LeaseLeasesResponse],
 } as unknown as Readonly<Record<string, readonly [MessageType<Fields>, MessageType<Fields>]>>;
+
+/** The two near 2^62 would be equal as doubles. */
+const leases = [1, 2, -3, 2n ** 62n, 2n ** 62n + 1n, -(2n ** 63n)];
 
 /** See the head of the file. */
 export class RandomCalls {
@@ -185,8 +189,8 @@ export class RandomCalls {
     return Uint8Array.from({ length: this.#below(3) }, () => this.#below(3));
   }
 
-  #lease(): number {
-    return 1 + this.#below(5);
+  #lease(): LeaseId {
+    return this.#pick(leases);
   }
 
   #chance(share: number): boolean {

@@ -25,17 +25,19 @@ function comparable({ method, request }: RandomCall, answer: Answer<unknown>): s
     if (name === 'TTL' && method === 'Lease/LeaseTimeToLive')
       return Number(value) > 0 ? '>0' : value;
     // etcd sorts leases by the time that is left.
-    if (name === 'leases') return (value as { ID: number }[]).map(({ ID }) => ID).toSorted();
+    if (name === 'leases')
+      return (value as { ID: unknown }[]).map(({ ID }) => String(ID)).toSorted();
     // It does not sort the keys of a lease, nor those with an equal version, value, …
     const isUnsorted = method === 'Lease/LeaseTimeToLive' || request['sort_target'];
     if ((name === 'keys' || name === 'kvs') && Array.isArray(value) && isUnsorted) {
-      return value.map((each) => JSON.stringify(each, hexOfBytes)).toSorted();
+      return value.map((each) => JSON.stringify(each, plain)).toSorted();
     }
-    return hexOfBytes(name, value);
+    return plain(name, value);
   });
 }
 
-function hexOfBytes(_name: string, value: unknown): unknown {
+function plain(_name: string, value: unknown): unknown {
+  if (typeof value === 'bigint') return `${value}n`;
   return value instanceof Uint8Array ? Buffer.from(value).toString('hex') : value;
 }
 
@@ -73,7 +75,8 @@ async function compare(addresses: readonly string[]): Promise<void> {
       clients.map((client) => client.call(method, types, request as never)),
     );
     const [ours, theirs] = answers.map((answer) => comparable(call, answer));
-    assert.is(ours, theirs, `call ${i} of seed ${seed}: ${method} ${JSON.stringify(request)}`);
+    const asked = JSON.stringify(request, plain);
+    assert.is(ours, theirs, `call ${i} of seed ${seed}: ${method} ${asked}`);
     const { header } = (answers[1]?.messages[0] ?? {}) as { header?: { revision: number } };
     calls.revision = Math.max(calls.revision, header?.revision ?? 0);
   }

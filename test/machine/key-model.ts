@@ -4,6 +4,7 @@
  * code with the store, only the types of its words.
  */
 
+import type { LeaseId } from '../../src/base/lease-id.js';
 import type {
   Compare,
   KeyOp,
@@ -21,7 +22,7 @@ export interface ModelPair {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
-  readonly lease: number;
+  readonly lease: LeaseId;
 }
 
 type Pairs = readonly ModelPair[];
@@ -92,12 +93,12 @@ export class KeyModel {
   readonly states: Pairs[] = [[], []];
   readonly changes: ModelChange[] = [];
   compacted = 0;
-  readonly #leases: { has(lease: number): boolean };
+  readonly #leases: { has(lease: LeaseId): boolean };
   /** Nobody asks whether a lease is there: anyone who was answered found it. */
   #trustsLeases = false;
 
   /** @param leases those that keys may hang on */
-  constructor(leases: { has(lease: number): boolean }) {
+  constructor(leases: { has(lease: LeaseId): boolean }) {
     this.#leases = leases;
   }
 
@@ -136,7 +137,7 @@ export class KeyModel {
   }
 
   /** Deletes what hangs on a lease, in one revision. @returns how many keys went. */
-  deleteKeysOf(lease: number): number {
+  deleteKeysOf(lease: LeaseId): number {
     const pairs = this.states[this.revision] as Pairs;
     const gone = pairs.filter((pair) => pair.lease === lease);
     if (gone.length === 0) return 0;
@@ -146,7 +147,7 @@ export class KeyModel {
     return gone.length;
   }
 
-  hasLease(lease: number): boolean {
+  hasLease(lease: LeaseId): boolean {
     return this.#trustsLeases || this.#leases.has(lease);
   }
 

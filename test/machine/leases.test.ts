@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { LeaseId } from '../../src/base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
 import type { ByteText } from '../../src/machine/commands/byte-text.js';
@@ -19,7 +20,7 @@ import { rowsHash } from './state-hash.js';
 /** Leases, and a store that knows of each key nothing but its lease. */
 class Stage {
   leases: Leases = this.#newLeases();
-  readonly leaseOf = new Map<ByteText, number>();
+  readonly leaseOf = new Map<ByteText, LeaseId>();
   /** What went, revision by revision. */
   readonly gone: ByteText[][] = [];
   revision = 1;
@@ -52,7 +53,7 @@ class Stage {
     return reply.kind === 'leasesExpired' ? reply.leases : outcome(reply);
   }
 
-  put(key: ByteText, lease: number): void {
+  put(key: ByteText, lease: LeaseId): void {
     const before = this.leaseOf.get(key);
     if (before !== undefined) this.leases.detach(before, key);
     this.leases.attach(lease, key);
@@ -260,16 +261,18 @@ test('there is a last lease', () => {
   assert.is(outcome(stage.grant()), 'leaseGranted');
 });
 
+const ofEtcd = [-(2n ** 63n), -7, 2n ** 62n, 2n ** 62n + 1n];
+
 test('random courses go as the model says, through snapshots too', () => {
   for (let seed = 1; seed <= 60; seed++) {
     const rng = new Rng(seed);
     const stage = new Stage();
     const model = new LeaseModel();
     let leaseMillis = 0;
-    const modelKeys = (lease: number): number =>
+    const modelKeys = (lease: LeaseId): number =>
       [...stage.leaseOf.values()].filter((one) => one === lease).length;
     for (let step = 0; step < 400; step++) {
-      const any = (): number => 95 + rng.below(40);
+      const any = (): LeaseId => ofEtcd[rng.below(20)] ?? 95 + rng.below(40);
       leaseMillis += rng.below(1500);
       const commands: LeaseCommand[] = [
         {

@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { LeaseId } from '../../src/base/lease-id.js';
 import { leasesPerCommandMax } from '../../src/base/limits.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import type { CommandOutcome } from '../../src/replica/api.js';
@@ -15,7 +16,7 @@ const error = { code: 'NO_LEADER', message: 'none' } as const;
 
 class Stage {
   readonly clock = new HandClock();
-  readonly sent: { leases: readonly number[]; answer: (outcome: CommandOutcome) => void }[] = [];
+  readonly sent: { leases: readonly LeaseId[]; answer: (outcome: CommandOutcome) => void }[] = [];
   readonly answers: unknown[] = [];
   readonly keepalives = new Keepalives({
     clock: this.clock,

@@ -5,6 +5,7 @@
  * checked by comparing replies.
  */
 
+import type { LeaseId } from '../../src/base/lease-id.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { LeaseModel } from './lease-model.js';
 import type { Marks } from './marks.js';
@@ -23,14 +24,14 @@ export interface LeaseCheckerDeps {
   readonly marks: Marks;
   readonly nowMillis: () => number;
   /** How long any client still considers a lease valid, milliseconds; 0: none does. */
-  readonly believedMillis: (lease: number) => number;
+  readonly believedMillis: (lease: LeaseId) => number;
 }
 
 /** Checks leases against true time. */
 export class LeaseChecker {
   readonly #deps: LeaseCheckerDeps;
   /** For each lease, the moment of the entry that last granted or renewed it. */
-  readonly #renewed = new Map<number, Moment>();
+  readonly #renewed = new Map<LeaseId, Moment>();
   #electedAt = 0;
   /** Maximum delay of the end of a lease, milliseconds. */
   lateMillisMax = 0;
@@ -66,7 +67,7 @@ export class LeaseChecker {
     }
   }
 
-  #ended(lease: number, ttlMillis: number, end: Moment): void {
+  #ended(lease: LeaseId, ttlMillis: number, end: Moment): void {
     const { marks, believedMillis } = this.#deps;
     const since = this.#renewed.get(lease);
     if (since === undefined) return;

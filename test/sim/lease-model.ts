@@ -3,6 +3,7 @@
  * committed commands, like the model of the machine that it belongs to.
  */
 
+import type { LeaseId } from '../../src/base/lease-id.js';
 import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../src/base/limits.js';
 import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
 import type { Index, Term } from '../../src/raft/types.js';
@@ -19,20 +20,20 @@ interface ModelLease {
 }
 
 /** Deletes the keys of a lease in one revision. @returns their number. */
-export type DeleteKeysOf = (lease: number) => number;
+export type DeleteKeysOf = (lease: LeaseId) => number;
 
 /** The model of leases. */
 export class LeaseModel {
-  readonly leases = new Map<number, ModelLease>();
+  readonly leases = new Map<LeaseId, ModelLease>();
   /** Leases that the last entry granted or renewed. */
-  alive: readonly number[] = [];
+  alive: readonly LeaseId[] = [];
   /** Leases that the last entry ended because they had expired. */
-  ended: readonly { readonly lease: number; readonly ttlMillis: number }[] = [];
+  ended: readonly { readonly lease: LeaseId; readonly ttlMillis: number }[] = [];
   /** Lease time, milliseconds. */
   millis = 0;
   #lastGiven = 0;
   /** The leases that were granted for a key with a time to live. */
-  readonly #ofKeys = new Set<number>();
+  readonly #ofKeys = new Set<LeaseId>();
 
   /** Prepares for the next entry. */
   begin(): void {
@@ -88,7 +89,7 @@ export class LeaseModel {
   }
 
   /** Ends each such lease that has no key any more. */
-  dropUnused(hasKeys: (lease: number) => boolean): void {
+  dropUnused(hasKeys: (lease: LeaseId) => boolean): void {
     for (const id of this.#ofKeys) {
       if (hasKeys(id)) continue;
       this.#ofKeys.delete(id);
@@ -108,8 +109,11 @@ export class LeaseModel {
     for (const lease of this.leases.values()) lease.endMillis ??= this.millis + lease.ttlMillis;
     const over = [...this.leases]
       .filter(([, { endMillis }]) => (endMillis as number) < this.millis)
-      .sort(([a, one], [b, two]) => (one.endMillis as number) - (two.endMillis as number) || a - b);
-    const ended: { lease: number; ttlMillis: number }[] = [];
+      .sort(
+        ([a, one], [b, two]) =>
+          (one.endMillis as number) - (two.endMillis as number) || (a < b ? -1 : 1),
+      );
+    const ended: { lease: LeaseId; ttlMillis: number }[] = [];
     let keys = 0;
     for (const [lease, { ttlMillis }] of over) {
       if (ended.length >= endedAtOnceMax || keys >= keysAtOnceMax) break;

@@ -4,6 +4,7 @@
  * revision. So any read can be checked by the times of its request and answer.
  */
 
+import type { LeaseId } from '../../src/base/lease-id.js';
 import type {
   Append,
   ApplyMeta,
@@ -314,7 +315,7 @@ export class MachineModel {
     return keyWord(result, index, `${this.revision} ${index} ${term}`);
   }
 
-  #deleteKeysOf(index: Index, lease: number): number {
+  #deleteKeysOf(index: Index, lease: LeaseId): number {
     return this.#noted(index, () => this.store.deleteKeysOf(lease));
   }
 

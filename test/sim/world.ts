@@ -125,7 +125,7 @@ export class World {
       hands: this.hands,
       nowMillis: () => scheduler.nowMillis,
       believedMillis: (lease) =>
-        Math.max(0, ...this.clients.map((client) => client.believedMillis(lease))),
+        Math.max(0, ...this.clients.map((client) => client.believedMillis(Number(lease)))),
     });
     this.validate = new ClientChecker(this.checkers.model, marks);
   }

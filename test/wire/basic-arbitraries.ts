@@ -3,6 +3,7 @@
  */
 
 import * as fc from 'fast-check';
+import { type LeaseId, leaseIdOf } from '../../src/base/lease-id.js';
 
 /** A counter, often at an edge of 32 or 53 bits. */
 export const counter = fc.oneof(
@@ -12,6 +13,12 @@ export const counter = fc.oneof(
 );
 /** A counter from 1 on. */
 export const positive = counter.map((value) => Math.max(1, value));
+/** The id of a lease, or 0; often at an edge of 53 or 64 bits. */
+export const leaseId = fc.oneof(
+  counter,
+  fc.constantFrom<LeaseId>(-1, 1 - 2 ** 53, 2n ** 53n, -(2n ** 53n), 2n ** 63n - 1n, -(2n ** 63n)),
+  fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map((whole) => leaseIdOf(whole) as LeaseId),
+);
 /** Up to 300 bytes. */
 export const bytes = fc.uint8Array({ maxLength: 300, size: 'max' });
 /** A text on one line, of at most 40 characters of any plane. */

@@ -80,6 +80,7 @@ function bare(value: unknown): unknown {
     JSON.stringify(value, function (this: Record<string, unknown>, key: string, each: unknown) {
       // A Buffer has turned itself into JSON before it gets here: look at what was there.
       const raw = this[key];
+      if (typeof raw === 'bigint') return `${raw}n`;
       return raw instanceof Uint8Array ? `0x${hex(raw)}` : each;
     }),
   );

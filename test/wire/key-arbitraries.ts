@@ -20,7 +20,7 @@ import type {
   TxnOp,
   TxnResult,
 } from '../../src/machine/commands/key-commands.js';
-import { bytes, counter, line, positive } from './basic-arbitraries.js';
+import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js';
 
 /** One key, or a range of them. */
 export const range: fc.Arbitrary<KeyRange> = fc.record({ key: bytes, end: fc.option(bytes) });
@@ -32,7 +32,7 @@ const put: fc.Arbitrary<PutOp> = fc.record(
     key: bytes,
     sequential: fc.constant(true as const),
     value: fc.option(bytes),
-    lease: fc.option(bound),
+    lease: fc.option(leaseId),
     ttlMillis: positive,
     prevKv: fc.boolean(),
   },
@@ -67,14 +67,10 @@ const compare: fc.Arbitrary<Compare> = fc
     relation: fc.constantFrom('=' as const, '!=' as const, '<' as const, '>' as const),
     target: fc.oneof(
       fc.record({
-        of: fc.constantFrom(
-          'version' as const,
-          'create' as const,
-          'mod' as const,
-          'lease' as const,
-        ),
+        of: fc.constantFrom('version' as const, 'create' as const, 'mod' as const),
         number: counter,
       }),
+      fc.record({ of: fc.constant('lease' as const), number: leaseId }),
       fc.record({ of: fc.constant('value' as const), value: bytes }),
     ),
   })
@@ -163,7 +159,7 @@ export const pair: fc.Arbitrary<KeyValue> = fc.record({
   createRevision: counter,
   modRevision: counter,
   version: counter,
-  lease: counter,
+  lease: leaseId,
 });
 
 const pairs = fc.array(pair, { maxLength: 3 });

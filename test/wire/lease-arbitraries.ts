@@ -11,10 +11,10 @@ import type {
   ClientRequest,
   Consistency,
 } from '../../src/wire/client/client-messages.js';
-import { bytes, counter, positive } from './basic-arbitraries.js';
+import { bytes, counter, leaseId, positive } from './basic-arbitraries.js';
 
 /** Often one behind the other, as leases are that one client holds. */
-const leases = fc.oneof(
+const numbers = fc.oneof(
   fc.array(counter, { maxLength: 20 }),
   fc.tuple(fc.nat(), fc.array(fc.nat(300), { maxLength: 50 })).map(([first, steps]) => {
     let lease = first;
@@ -25,16 +25,18 @@ const leases = fc.oneof(
   }),
 );
 
+const leases = fc.oneof(numbers, fc.array(leaseId, { maxLength: 20 }));
+
 /** Every command about leases. */
 export function leaseCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<LeaseCommand> {
   return fc.oneof(
     fc.record({
       op: fc.constant('grantLease' as const),
       tag,
-      lease: counter,
+      lease: leaseId,
       ttlMillis: counter,
     }),
-    fc.record({ op: fc.constant('revokeLease' as const), tag, lease: counter }),
+    fc.record({ op: fc.constant('revokeLease' as const), tag, lease: leaseId }),
     fc.record({ op: fc.constant('renewLeases' as const), leases }),
     fc.record({ op: fc.constant('expireLeases' as const), term: counter, leaseMillis: counter }),
   );
@@ -46,7 +48,7 @@ const place = { index: counter, term: counter };
 export const leaseReply: fc.Arbitrary<LeaseReply> = fc.oneof(
   fc.record({
     kind: fc.constant('leaseGranted' as const),
-    lease: counter,
+    lease: leaseId,
     ttlMillis: counter,
     ...place,
   }),
@@ -56,7 +58,7 @@ export const leaseReply: fc.Arbitrary<LeaseReply> = fc.oneof(
     revision: counter,
     ...place,
   }),
-  fc.record({ kind: fc.constant('leasesRenewed' as const), ttls: leases, ...place }),
+  fc.record({ kind: fc.constant('leasesRenewed' as const), ttls: numbers, ...place }),
   fc.record({
     kind: fc.constant('leasesExpired' as const),
     leases: counter,
@@ -72,14 +74,14 @@ export const leaseQuestion: fc.Arbitrary<ClientRequest> = fc.oneof(
   fc.record({
     type: fc.constant('lease' as const),
     id: counter,
-    lease: counter,
+    lease: leaseId,
     withKeys: fc.boolean(),
     consistency,
   }),
   fc.record({
     type: fc.constant('leases' as const),
     id: counter,
-    after: counter,
+    after: leaseId,
     limit: counter,
     consistency,
   }),
@@ -91,7 +93,7 @@ export const leaseAnswer: fc.Arbitrary<ClientReply> = fc.oneof(
     type: fc.constant('lease' as const),
     id: counter,
     state: fc.record({
-      lease: counter,
+      lease: leaseId,
       ttlMillis: counter,
       remainingMillis: counter,
       keys: fc.array(bytes, { maxLength: 4 }),
@@ -110,7 +112,7 @@ export const leaseRow: fc.Arbitrary<StateRow> = fc.oneof(
   }),
   fc.record({
     kind: fc.constantFrom('lease' as const, 'keyLease' as const),
-    id: counter,
+    id: leaseId,
     ttlMillis: counter,
     endMillis: fc.option(positive),
   }),

@@ -4,6 +4,7 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
 import { splitTargets } from '../../client/default-targets.js';
 import type { Fence } from '../../client/types/calls.js';
 import type { GetOptions } from '../../client/types/key-shapes.js';
@@ -61,6 +62,13 @@ export function readCount(text: string): number {
   const value = readWhole(text);
   if (value < 1) throw new InvalidArgumentError('Expected a whole number from 1.');
   return value;
+}
+
+/** The id of a lease. */
+export function readLeaseId(text: string): LeaseId {
+  const id = /^-?\d+$/.test(text) ? leaseIdOf(BigInt(text)) : undefined;
+  if (id) return id;
+  throw new InvalidArgumentError('Expected the id of a lease, as quorate lease ls shows it.');
 }
 
 /** A whole number, which may be negative. */

@@ -169,9 +169,9 @@ export function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** Writes a value as one line of JSON. */
+/** Writes a value as one line of JSON. A bigint becomes a string: parsers would round a number. */
 export function printJson(value: unknown): void {
-  print(JSON.stringify(value));
+  print(JSON.stringify(value, (_name, part) => (typeof part === 'bigint' ? String(part) : part)));
 }
 
 /**

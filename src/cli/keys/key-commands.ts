@@ -2,6 +2,7 @@
  * `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
 import type {
   GetOptions,
@@ -49,7 +50,7 @@ export interface AddFlags extends IdempotencyFlags {
 /** Options of `put`. */
 export interface PutFlags extends AddFlags {
   readonly ifRevision?: number;
-  readonly lease?: number;
+  readonly lease?: LeaseId;
   readonly keepLease?: true;
   readonly previous?: true;
   readonly sequential?: true;

@@ -14,6 +14,7 @@ import {
   readCount,
   readDuration,
   readInteger,
+  readLeaseId,
   readWhole,
 } from '../base/arguments.js';
 import { type GlobalOptions, withClient } from '../base/context.js';
@@ -85,7 +86,7 @@ function addPut(program: Command): void {
       'only if the mod revision is n; 0: only if the key does not exist',
       readWhole,
     )
-    .option('--lease <id>', 'delete the key when this lease ends', readCount)
+    .option('--lease <id>', 'delete the key when this lease ends', readLeaseId)
     .addOption(
       new Option('--keep-lease', 'keep the lease of the key, which must exist').conflicts([
         'lease',

@@ -3,6 +3,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import type { LeaseId } from '../../base/lease-id.js';
 import type { Consistency } from '../base/arguments.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
@@ -29,7 +30,7 @@ export async function grantLease(
 /** Renews a lease once, or until it has expired. */
 export async function keepAlive(
   { client, json, timeoutMillis, timeoutMillisEach, interrupt }: CommandContext,
-  lease: number,
+  lease: LeaseId,
   isOnce: boolean,
 ): Promise<void> {
   for (let timeout = timeoutMillis; ; timeout = timeoutMillisEach) {
@@ -51,7 +52,7 @@ export function keepalivePauseMillis(ttlMillis: number): number {
 /** Revokes a lease. */
 export async function revokeLease(
   { client, json, timeoutMillis }: CommandContext,
-  lease: number,
+  lease: LeaseId,
 ): Promise<void> {
   const { keys, revision } = await client.revokeLease(lease, { timeoutMillis });
   if (json) printJson({ lease, keys, revision });
@@ -63,7 +64,7 @@ export async function listLeases(
   { client, json, timeoutMillis, timeoutMillisEach }: CommandContext,
   consistency: Consistency,
 ): Promise<void> {
-  let after = 0;
+  let after: LeaseId = 0;
   for (let timeout = timeoutMillis; ; timeout = timeoutMillisEach) {
     const page = await client.leases({ after, consistency, timeoutMillis: timeout });
     if (json) for (const lease of page.leases) printJson({ lease });
@@ -78,7 +79,7 @@ export async function listLeases(
 /** Shows one lease. */
 export async function showLease(
   { client, json, timeoutMillis }: CommandContext,
-  lease: number,
+  lease: LeaseId,
   consistency: Consistency,
 ): Promise<void> {
   const status = await client.leaseStatus(lease, { withKeys: true, consistency, timeoutMillis });

@@ -4,6 +4,7 @@
 
 import { hostname } from 'node:os';
 import { type Command, Option } from 'commander';
+import type { LeaseId } from '../../base/lease-id.js';
 import { leaseTtlMillisDefault } from '../../base/limits.js';
 import {
   addFreshness,
@@ -13,6 +14,7 @@ import {
   passable,
   readAge,
   readCount,
+  readLeaseId,
   readName,
 } from '../base/arguments.js';
 import { type CommandContext, type GlobalOptions, withClient } from '../base/context.js';
@@ -133,19 +135,19 @@ export function addLease(program: Command): void {
     );
   lease
     .command('keep-alive')
-    .argument('<id>', idText, readCount)
+    .argument('<id>', idText, readLeaseId)
     .description('renew a lease until Ctrl-C, or until it is revoked')
     .option('--once', 'renew it once and exit')
     .addHelpText('after', examples('lease keep-alive 7', 'lease keep-alive 7 --once'))
-    .action((id: number, flags: { once?: true }, command: Command) =>
+    .action((id: LeaseId, flags: { once?: true }, command: Command) =>
       onLease(command, (commands, context) => commands.keepAlive(context, id, flags.once === true)),
     );
   lease
     .command('revoke')
-    .argument('<id>', idText, readCount)
+    .argument('<id>', idText, readLeaseId)
     .description('end a lease and delete its keys')
     .addHelpText('after', examples('lease revoke 7'))
-    .action((id: number, _flags: unknown, command: Command) =>
+    .action((id: LeaseId, _flags: unknown, command: Command) =>
       onLease(command, (commands, context) => commands.revokeLease(context, id)),
     );
 }
@@ -160,11 +162,11 @@ function addLooks(lease: Command): void {
     });
   const info = lease
     .command('info')
-    .argument('<id>', idText, readCount)
+    .argument('<id>', idText, readLeaseId)
     .description('show the remaining time and the keys of a lease');
   addFreshness(info)
     .addHelpText('after', examples('lease info 7', 'lease info 7 --json'))
-    .action((id: number, flags: FreshnessFlags, command: Command) => {
+    .action((id: LeaseId, flags: FreshnessFlags, command: Command) => {
       const consistency = consistencyOf(flags);
       return onLease(command, (commands, context) => commands.showLease(context, id, consistency));
     });

@@ -21,6 +21,7 @@ import {
   wrong,
 } from '../../base/arguments.js';
 import { QuorateError } from '../../base/errors.js';
+import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
 import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
 import { prefixEnd } from '../../machine/commands/built-commands.js';
 import type {
@@ -87,18 +88,32 @@ function keysFrom(from: Uint8Array, to: Uint8Array | undefined): KeyRange {
   return { key: from, end: to ?? new Uint8Array(0) };
 }
 
+/** The id of a lease, or 0. */
+export const leaseIdOrNone: Kind<LeaseId> = {
+  wants: 'the id of a lease, or 0',
+  read: (given) => (typeof given === 'bigint' ? leaseIdOf(given) : anyWhole.read(given)),
+};
+
+const anyWhole = wholeFrom(-counterMax);
+
+/** The id of a lease. */
+export const leaseId: Kind<LeaseId> = {
+  wants: 'the id of a lease',
+  read: (given) => leaseIdOrNone.read(given) || undefined,
+};
+
 /** The lease that a key is attached to. */
-export const lease: Kind<LeaseGranted | number, number> = {
+export const lease: Kind<LeaseGranted | LeaseId, LeaseId> = {
   wants: 'a lease or its number',
   read: (given) => {
-    if (typeof given !== 'object' || given === null) return whole.read(given);
+    if (typeof given !== 'object' || given === null) return leaseIdOrNone.read(given);
     const { id, ttlMillis } = given as Partial<LeaseGranted>;
     return ttlMillis === undefined ? undefined : count.read(id);
   },
 };
 
 /** The same, or the lease that the key already has: null for the state machine. */
-const leaseOrKept: Kind<LeaseGranted | number | 'keep', number | null> = {
+const leaseOrKept: Kind<LeaseGranted | LeaseId | 'keep', LeaseId | null> = {
   wants: `${lease.wants}, or 'keep'`,
   read: (given) => (given === 'keep' ? null : lease.read(given)),
 };
@@ -336,14 +351,13 @@ const condition = objectOf<KeyCondition>()({
   version: stated(request(whole)),
   createRevision: stated(request(whole)),
   modRevision: stated(request(whole)),
-  lease: stated(request(whole)),
+  lease: stated(request(leaseIdOrNone)),
 });
 
 const numbers = [
   ['version', 'version'],
   ['createRevision', 'create'],
   ['modRevision', 'mod'],
-  ['lease', 'lease'],
 ] as const;
 
 const compares: Kind<KeyCondition, readonly Compare[]> = {
@@ -356,6 +370,10 @@ const compares: Kind<KeyCondition, readonly Compare[]> = {
       const [relation, number] = read[name] ?? [];
       if (relation === undefined || number === undefined) continue;
       found.push({ ...read.keys, relation, target: { of, number } });
+    }
+    if (read.lease !== undefined) {
+      const [relation, number] = read.lease;
+      found.push({ ...read.keys, relation, target: { of: 'lease', number } });
     }
     if (read.value !== undefined) {
       const [relation, value] = read.value;

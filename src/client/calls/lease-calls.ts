@@ -4,6 +4,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { takes } from '../arguments.js';
 import type { ClientCore } from '../core.js';
@@ -56,8 +57,16 @@ export abstract class LeaseCalls extends KeyCalls {
     });
   }
 
+  /** Grants a lease of etcd, whose id may have 64 bits, for `quorate mirror`. @internal */
+  copyLease(lease: LeaseId, ttlMillis: number, options?: CallOptions): Promise<unknown> {
+    return this.write(() => {
+      const order = { op: 'grantLease', lease, ttlMillis } as const;
+      return { order, options: takes.revokeLease.options(options), result: (reply) => reply };
+    });
+  }
+
   /** Revokes a lease and deletes its keys in one revision. Rejects with LEASE_NOT_FOUND. */
-  revokeLease(lease: number, options?: CallOptions): Promise<LeaseRevoked> {
+  revokeLease(lease: LeaseId, options?: CallOptions): Promise<LeaseRevoked> {
     return this.write(() => {
       const order = { op: 'revokeLease', lease: takes.revokeLease.lease(lease) } as const;
       return { order, options: takes.revokeLease.options(options), result: leaseRevoked };
@@ -65,7 +74,7 @@ export abstract class LeaseCalls extends KeyCalls {
   }
 
   /** Renews leases. Resolves with the time to live of each, milliseconds; 0 if it is gone. */
-  async renewLeases(leases: readonly number[], options?: CallOptions): Promise<readonly number[]> {
+  async renewLeases(leases: readonly LeaseId[], options?: CallOptions): Promise<readonly number[]> {
     const { renewLeases } = takes;
     const command = encodeCommand({ op: 'renewLeases', leases: renewLeases.leases(leases) });
     const question = { type: 'command', command } as const;
@@ -76,7 +85,7 @@ export abstract class LeaseCalls extends KeyCalls {
   }
 
   /** The remaining time of a lease, and its keys. Rejects with LEASE_NOT_FOUND. */
-  async leaseStatus(lease: number, options?: LeaseReadOptions): Promise<LeaseStatus> {
+  async leaseStatus(lease: LeaseId, options?: LeaseReadOptions): Promise<LeaseStatus> {
     const number = takes.leaseStatus.lease(lease);
     const read = takes.leaseStatus.options(options);
     const { withKeys, consistency } = read;
@@ -97,7 +106,8 @@ export abstract class LeaseCalls extends KeyCalls {
 
 function leaseGranted(reply: DoneReply): LeaseGranted | null {
   if (reply.kind !== 'leaseGranted') return null;
-  return { id: reply.lease, ttlMillis: reply.ttlMillis };
+  // It is the number that the client asked for, or one that the machine chose.
+  return { id: reply.lease as number, ttlMillis: reply.ttlMillis };
 }
 
 function leaseRevoked(reply: DoneReply): LeaseRevoked | null {

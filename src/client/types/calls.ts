@@ -3,6 +3,7 @@
  * themselves are in calls/*-calls.ts.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import type { Retention, StreamState } from '../../machine/commands/commands.js';
 import type {
   Consistency,
@@ -209,7 +210,7 @@ export interface LeaseGranted {
 
 /** Result of `leaseStatus`. */
 export interface LeaseStatus extends Omit<LeaseReport, 'lease'> {
-  readonly id: number;
+  readonly id: LeaseId;
 }
 
 /** Result of revoking a lease. */
@@ -229,8 +230,9 @@ export interface LeaseReadOptions extends CallOptions {
 
 /** Options of `leases`. */
 export interface LeaseListOptions extends CallOptions {
-  /** List only numbers after this one: the last number of the previous answer. @default 0 */
-  readonly after?: number | undefined;
+  /** List only numbers after this one: the last number of the previous answer.
+   * @default 0: from the lowest */
+  readonly after?: LeaseId | undefined;
   /** Maximum number of leases; an answer has at most 10,000. @default 10000 */
   readonly limit?: number | undefined;
   /** @default 'linearizable' */
@@ -239,7 +241,7 @@ export interface LeaseListOptions extends CallOptions {
 
 /** Numbers of leases in ascending order. */
 export interface LeasesResult {
-  readonly leases: readonly number[];
+  readonly leases: readonly LeaseId[];
   /** There are more: continue with `after`. */
   readonly more: boolean;
 }
@@ -285,7 +287,7 @@ export interface Leader {
   /** The key that represents the leadership. With `token`, it is a fence. */
   readonly key: string;
   /** The leadership ends with this lease. */
-  readonly lease: number;
+  readonly lease: LeaseId;
 }
 
 /** Options of `observe`. */

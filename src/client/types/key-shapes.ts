@@ -3,6 +3,7 @@
  * turns them into operations of the state machine.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import type { KeyResult, KeyValue, SortTarget } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
 import type {
@@ -22,7 +23,7 @@ export type Keys = Data | { readonly prefix: Data } | { readonly from: Data; rea
 export interface PutOpOptions {
   /** The lease to attach the key to, or its number: the key is deleted with the lease. 'keep' keeps
    * the current one; NOT_FOUND if the key does not exist. @default 0: the key loses its lease */
-  readonly lease?: LeaseGranted | number | 'keep';
+  readonly lease?: LeaseGranted | LeaseId | 'keep';
   /** Instead of `lease`: the key is deleted after this time, milliseconds, unless it is written
    * again. */
   readonly ttlMillis?: number;
@@ -89,7 +90,7 @@ export interface AddOptions extends CallOptions, FenceOption, IdempotencyOptions
 /** Options of `putSequential`. */
 export interface SequentialOptions extends CallOptions, FenceOption, IdempotencyOptions {
   /** The lease that the key is deleted with, or its number. @default 0, none */
-  readonly lease?: LeaseGranted | number;
+  readonly lease?: LeaseGranted | LeaseId;
   /** Instead of `lease`: the key is deleted after this time, milliseconds. */
   readonly ttlMillis?: number;
 }
@@ -172,7 +173,7 @@ export interface KeyCondition {
   readonly version?: ValueCondition<number>;
   readonly createRevision?: ValueCondition<number>;
   readonly modRevision?: ValueCondition<number>;
-  readonly lease?: ValueCondition<number>;
+  readonly lease?: ValueCondition<LeaseId>;
 }
 
 /** An operation of a transaction. `value: null` keeps the value. A `sequential` put creates a key

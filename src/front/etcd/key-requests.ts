@@ -51,12 +51,6 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return { key, end: compareBytes(rangeEnd, key) > 0 ? rangeEnd : key };
 }
 
-/** The lease of a key; 0: none. @throws GrpcFailure if no lease can have the number */
-export function leaseNumber(lease: number | bigint): number {
-  if (typeof lease === 'number' && lease >= 0) return lease;
-  throw new GrpcFailure(etcdErrors.leaseNotFound);
-}
-
 const sortTargets: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 
 /** @throws GrpcFailure */
@@ -103,7 +97,7 @@ export function putOp(request: PutRequest): PutOp {
     op: 'put',
     key,
     value: request.ignore_value ? null : request.value,
-    lease: request.ignore_lease ? null : leaseNumber(request.lease),
+    lease: request.ignore_lease ? null : request.lease,
     prevKv: request.prev_kv,
   };
 }
@@ -140,8 +134,11 @@ function compareOp(compare: Compare): CompareOp {
   if (compare.target === 3) {
     return { ...range, relation, target: { of: 'value', value: compare.value ?? toLastKey } };
   }
+  if (compare.target === 4) {
+    return { ...range, relation, target: { of: 'lease', number: compare.lease ?? 0 } };
+  }
   const [of, number] = numberCompared(compare);
-  if (typeof number === 'number' && number >= 0 && number < counterMax) {
+  if (number >= 0 && number < counterMax) {
     return { ...range, relation, target: { of, number } };
   }
   // The store has no such numbers, so the comparison always holds, or never.
@@ -149,16 +146,12 @@ function compareOp(compare: Compare): CompareOp {
   return { ...range, relation: holds ? '!=' : '=', target: { of, number: counterMax } };
 }
 
-function numberCompared(
-  compare: Compare,
-): readonly ['version' | 'create' | 'mod' | 'lease', number | bigint] {
+function numberCompared(compare: Compare): readonly ['version' | 'create' | 'mod', number] {
   switch (compare.target) {
     case 1:
       return ['create', compare.create_revision ?? 0];
     case 2:
       return ['mod', compare.mod_revision ?? 0];
-    case 4:
-      return ['lease', compare.lease ?? 0];
     default:
       return ['version', compare.version ?? 0];
   }

@@ -3,6 +3,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
@@ -24,7 +25,6 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from './etcd-messages.js';
-import { leaseNumber } from './key-requests.js';
 
 /** The shortest time to live that etcd grants with its default settings. */
 const secondsMin = 2;
@@ -36,7 +36,7 @@ export function leaseService(context: EtcdContext): Service {
     LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, ({ TTL, ID }, call) => {
       if (TTL * 1000 > leaseTtlMillisMax) throw new GrpcFailure(etcdErrors.leaseTtlTooLarge);
       const ttlMillis = Math.max(secondsMin, TTL) * 1000;
-      const lease = ID === 0 ? context.leaseId() : leaseNumber(ID);
+      const lease = ID === 0 ? context.leaseId() : ID;
       const failed = (error: ErrorInfo): void => {
         call.fail(error.code === 'CONFLICT' ? etcdErrors.leaseExists : etcdError(error));
       };
@@ -47,7 +47,7 @@ export function leaseService(context: EtcdContext): Service {
     }),
 
     LeaseRevoke: unary(LeaseRequest, HeaderOnly, ({ ID }, call) => {
-      context.execute({ op: 'revokeLease', lease: leaseNumber(ID) }, call, (reply) => {
+      context.execute({ op: 'revokeLease', lease: ID }, call, (reply) => {
         const { revision } = replyOf(reply, 'leaseRevoked');
         call.reply({ header: context.header(revision) });
       });
@@ -79,10 +79,6 @@ export function leaseService(context: EtcdContext): Service {
     LeaseTimeToLive: unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, (request, call) => {
       const { ID, keys: withKeys } = request;
       const gone = (): void => call.reply({ header: context.header(), ID, TTL: -1 });
-      if (typeof ID === 'bigint' || ID <= 0) {
-        gone();
-        return;
-      }
       const answer = (status: LeaseStatus): void => {
         const { remainingMillis, ttlMillis, keys } = status;
         const TTL = Math.floor(remainingMillis / 1000);
@@ -95,13 +91,13 @@ export function leaseService(context: EtcdContext): Service {
     }),
 
     LeaseLeases: unary(Empty, LeaseLeasesResponse, (_request, call) => {
-      const all: { readonly ID: number }[] = [];
+      const all: { readonly ID: LeaseId }[] = [];
       const answer = orFail(call, ({ leases, more }: LeasesListed) => {
         for (const ID of leases) all.push({ ID });
         if (more) next(leases.at(-1) ?? 0, 'stale');
         else call.reply({ header: context.header(), leases: all });
       });
-      const next = (after: number, consistency: 'linearizable' | 'stale'): void => {
+      const next = (after: LeaseId, consistency: 'linearizable' | 'stale'): void => {
         replica.leases({ after, limit: leasesPerCommandMax }, consistency, answer);
       };
       next(0, 'linearizable');
@@ -113,16 +109,11 @@ export function leaseService(context: EtcdContext): Service {
 function keepAlive(
   context: EtcdContext,
   call: Call<Writable<typeof LeaseKeepAliveResponse.fields>>,
-  ID: number | bigint,
+  ID: LeaseId,
   answered: () => void,
 ): void {
   // From before the renewal. With a later revision, a client could assume that deleted keys exist.
   const header = context.header();
-  if (typeof ID === 'bigint' || ID <= 0) {
-    call.send({ header, ID, TTL: 0 });
-    answered();
-    return;
-  }
   const renewed = orFail(call, (reply: Reply) => {
     const [ttlMillis = 0] = replyOf(reply, 'leasesRenewed').ttls;
     call.send({ header, ID, TTL: Math.floor(ttlMillis / 1000) });

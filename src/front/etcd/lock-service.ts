@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
@@ -36,7 +37,7 @@ import {
   ResignRequest,
   UnlockRequest,
 } from './etcd-messages.js';
-import { keyValue, leaseNumber } from './key-requests.js';
+import { keyValue } from './key-requests.js';
 
 /** Time to live of the lease for a client that brings none, milliseconds. */
 const sessionMillis = 60_000;
@@ -49,13 +50,13 @@ const expired: GrpcError = {
 };
 
 /** Receives a place when it is the first. */
-type Taken = (place: Place & { readonly lease: number }) => void;
+type Taken = (place: Place & { readonly lease: LeaseId }) => void;
 
 /** The methods of Lock by their names. */
 export function lockService(context: EtcdContext): Service {
   return {
     Lock: unary(LockRequest, LockResponse, ({ name, lease }, call) => {
-      new Turn(context, call, name, new Uint8Array(0)).take(leaseNumber(lease), ({ key }) => {
+      new Turn(context, call, name, new Uint8Array(0)).take(lease, ({ key }) => {
         call.reply({ header: context.header(), key });
       });
     }),
@@ -73,7 +74,7 @@ export function lockService(context: EtcdContext): Service {
 export function electionService(context: EtcdContext): Service {
   return {
     Campaign: unary(CampaignRequest, CampaignResponse, ({ name, lease, value }, call) => {
-      new Turn(context, call, name, value).take(leaseNumber(lease), (place) => {
+      new Turn(context, call, name, value).take(lease, (place) => {
         const leader = { name, key: place.key, rev: place.createRevision, lease: place.lease };
         call.reply({ header: context.header(), leader });
       });
@@ -81,7 +82,7 @@ export function electionService(context: EtcdContext): Service {
 
     Proclaim: unary(ProclaimRequest, HeaderOnly, ({ leader, value }, call) => {
       if (leader === undefined) throw new GrpcFailure(notLeader);
-      const lease = leaseNumber(leader.lease);
+      const { lease } = leader;
       const put = { op: 'put', key: leader.key, value, lease, prevKv: false } as const;
       ifCreatedAt(
         context,
@@ -200,9 +201,9 @@ class Turn<R> {
   }
 
   /** Takes a place. @param lease 0: grants one. @param first called when the place is the first */
-  take(lease: number, first: Taken): void {
+  take(lease: LeaseId, first: Taken): void {
     const context = this.#context;
-    if (lease > 0) {
+    if (lease !== 0) {
       this.#put(lease, first);
       return;
     }
@@ -211,7 +212,7 @@ class Turn<R> {
     context.execute(command, this.#call, () => this.#put(granted, first));
   }
 
-  #put(lease: number, first: Taken): void {
+  #put(lease: LeaseId, first: Taken): void {
     const key = withSuffix(this.#name, `/${lease.toString(16)}`);
     const put = { op: 'put', key, value: this.#value, lease, prevKv: false } as const;
     this.#context.execute(put, this.#call, (reply) => {
@@ -220,7 +221,7 @@ class Turn<R> {
     });
   }
 
-  #await(place: Place & { readonly lease: number }, first: Taken): void {
+  #await(place: Place & { readonly lease: LeaseId }, first: Taken): void {
     const turn = new LockTurn(this.#context, queueOf(this.#name), place);
     turn.wait((error) => {
       if (error === null) first(place);

@@ -3,6 +3,7 @@
  * in base64, and no fields with their default. Source: protobuf.dev, "ProtoJSON format".
  */
 
+import { leaseIdOf } from '../../base/lease-id.js';
 import { type Field, type MessageType, ProtobufError } from '../../grpc/protobuf.js';
 
 /** A JSON object. */
@@ -94,7 +95,9 @@ function valueFromJson(
       if (known >= 0) return known;
       if (typeof json === 'object' || !/^-?\d{1,20}$/.test(String(json))) break;
       const number = Number(json);
-      return kind === 'id' && !Number.isSafeInteger(number) ? BigInt(json as string) : number;
+      if (kind !== 'id' || Number.isSafeInteger(number)) return number;
+      // As in gRPC, only the lowest 64 bits count.
+      return leaseIdOf(BigInt.asIntN(64, BigInt(json as string)));
     }
     case 'bool':
       if (typeof json === 'boolean') return json;

@@ -5,6 +5,7 @@
  * opaque bytes.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import type { SessionTag } from './session-tag.js';
 
 /** A range of keys, in byte order. */
@@ -25,7 +26,7 @@ export interface KeyValue {
   /** Number of writes since the key was created: 1 for a new one. */
   readonly version: number;
   /** The lease that the key is attached to; 0: none. */
-  readonly lease: number;
+  readonly lease: LeaseId;
 }
 
 /** Writes one key. */
@@ -40,7 +41,7 @@ export interface PutOp {
   readonly value: Uint8Array | null;
   /** 0: no lease. Null: keep the current one; NOT_FOUND if the key does not exist. LEASE_NOT_FOUND
    * if there is no such lease. */
-  readonly lease: number | null;
+  readonly lease: LeaseId | null;
   /** Attaches the key to a new lease of this duration, instead of `lease`. That lease also ends
    * when it has no keys any more. */
   readonly ttlMillis?: number;
@@ -148,7 +149,8 @@ export interface RangeOp extends KeyRange {
 export interface Compare extends KeyRange {
   readonly relation: '=' | '!=' | '<' | '>';
   readonly target:
-    | { readonly of: 'version' | 'create' | 'mod' | 'lease'; readonly number: number }
+    | { readonly of: 'version' | 'create' | 'mod'; readonly number: number }
+    | { readonly of: 'lease'; readonly number: LeaseId }
     | { readonly of: 'value'; readonly value: Uint8Array };
 }
 

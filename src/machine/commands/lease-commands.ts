@@ -5,6 +5,7 @@
  * leases have expired.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { SessionTag } from './session-tag.js';
 
@@ -13,8 +14,8 @@ import type { SessionTag } from './session-tag.js';
 export interface GrantLease {
   readonly op: 'grantLease';
   readonly tag: SessionTag | null;
-  /** The id, from 1 on; 0: the machine chooses an unused one. */
-  readonly lease: number;
+  /** The id; 0: the machine chooses an unused one. */
+  readonly lease: LeaseId;
   /** Duration without a keepalive. Shorter ones are raised to `leaseTtlMillisMin` (base/limits). */
   readonly ttlMillis: number;
 }
@@ -23,14 +24,14 @@ export interface GrantLease {
 export interface RevokeLease {
   readonly op: 'revokeLease';
   readonly tag: SessionTag | null;
-  readonly lease: number;
+  readonly lease: LeaseId;
 }
 
 /** Keepalive: restores the full duration of leases. Untagged, since repeats are harmless. */
 export interface RenewLeases {
   readonly op: 'renewLeases';
   /** At most `leasesPerCommandMax` (base/limits). */
-  readonly leases: readonly number[];
+  readonly leases: readonly LeaseId[];
 }
 
 /**
@@ -53,7 +54,7 @@ export type LeaseCommand = GrantLease | RevokeLease | RenewLeases | ExpireLeases
 export type LeaseReply =
   | {
       readonly kind: 'leaseGranted';
-      readonly lease: number;
+      readonly lease: LeaseId;
       /** The granted duration. */
       readonly ttlMillis: number;
       readonly index: Index;

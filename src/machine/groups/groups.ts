@@ -9,6 +9,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
@@ -50,7 +51,7 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
   readonly #parts: GroupParts;
   readonly #byStream = new Map<string, Map<string, Group>>();
   /** The records that each lease holds. */
-  readonly #held = new Map<number, Map<Group, Set<number>>>();
+  readonly #held = new Map<LeaseId, Map<Group, Set<number>>>();
   #groups = 0;
   #openRecords = 0;
   /** The group that is being restored. */
@@ -105,7 +106,7 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
   }
 
   /** A lease has ended: its records can be delivered again. */
-  release(lease: number): void {
+  release(lease: LeaseId): void {
     for (const [group, seqs] of this.#held.get(lease) ?? []) {
       for (const seq of seqs) {
         const record = group.get(seq) as OpenRecord;

@@ -18,6 +18,7 @@ import {
   type Fields,
   type Format,
   flag,
+  leaseId,
   list,
   maybe,
   nested,
@@ -93,7 +94,7 @@ const put: Format<Omit<PutOp, 'op'>> = {
     );
     key.write(writer, name);
     if (given !== null) value.write(writer, given);
-    if (hasLease) writer.u64(lease);
+    if (hasLease) writer.i64(lease);
     if (ttlMillis !== undefined) writer.u64(ttlMillis);
   },
   read: (reader) => {
@@ -103,7 +104,7 @@ const put: Format<Omit<PutOp, 'op'>> = {
     if (keepsLease && hasLease) throw new WireError('a lease that is kept and given');
     const name = key.read(reader);
     const given = isSet(flags, putFlag.hasValue) ? value.read(reader) : null;
-    const number = hasLease ? reader.u64() : 0;
+    const number = hasLease ? reader.i64() : 0;
     if (hasLease && number === 0) throw new WireError('a lease of number 0');
     const lease = keepsLease ? null : number;
     const plain = { key: name, value: given, lease, prevKv: isSet(flags, putFlag.prevKv) };
@@ -185,7 +186,7 @@ const compare = record<Compare>({
       version: { code: 0, body: number },
       create: { code: 1, body: number },
       mod: { code: 2, body: number },
-      lease: { code: 3, body: number },
+      lease: { code: 3, body: record({ number: leaseId }) },
       value: { code: 4, body: record({ value }) },
     },
     'a comparison',
@@ -320,7 +321,7 @@ export const keyValue: Format<KeyValue> = {
     writer.u64(pair.createRevision);
     writer.u64(pair.modRevision);
     writer.u64(pair.version);
-    writer.u64(pair.lease);
+    writer.i64(pair.lease);
   },
   read: (reader) => {
     return {
@@ -329,7 +330,7 @@ export const keyValue: Format<KeyValue> = {
       createRevision: reader.u64(),
       modRevision: reader.u64(),
       version: reader.u64(),
-      lease: reader.u64(),
+      lease: reader.i64(),
     };
   },
 };
@@ -408,7 +409,7 @@ const keyVersion: Format<Omit<VersionRow, 'kind'>> = {
     writer.u64(row.createRevision);
     writer.u64(row.modRevision);
     writer.u64(row.version);
-    writer.u64(row.lease);
+    writer.i64(row.lease);
     writer.u32(row.valueBytes);
     part.write(writer, row.part);
   },
@@ -418,7 +419,7 @@ const keyVersion: Format<Omit<VersionRow, 'kind'>> = {
       createRevision: reader.u64(),
       modRevision: reader.u64(),
       version: reader.u64(),
-      lease: reader.u64(),
+      lease: reader.i64(),
       valueBytes: reader.u32(),
       part: part.read(reader),
     };

@@ -6,16 +6,17 @@
  * version contains that lease.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import type { ByteText } from '../commands/byte-text.js';
 
 /** The part of the leases that the key-value store uses. */
 export interface LeaseAttachments {
   /** Whether the lease exists, so that keys can be attached. */
-  exists(lease: number): boolean;
+  exists(lease: LeaseId): boolean;
   /** The lease must exist, and the key must not be attached to any. */
-  attach(lease: number, key: ByteText): void;
+  attach(lease: LeaseId, key: ByteText): void;
   /** The key must be attached to this lease. */
-  detach(lease: number, key: ByteText): void;
+  detach(lease: LeaseId, key: ByteText): void;
 }
 
 /** The part of the key-value store that leases use. */

@@ -7,6 +7,7 @@
 
 import { assert, unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { counterMax, keyAnswerBytesMax, leasesMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
 import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
@@ -63,8 +64,8 @@ const keyCost = 176;
 export interface TransactionParts {
   readonly leases: {
     readonly size: number;
-    exists(lease: number): boolean;
-    grant(id: 0, ttlMillis: number, from: number, kind: 'keyLease'): number;
+    exists(lease: LeaseId): boolean;
+    grant(id: 0, ttlMillis: number, from: number, kind: 'keyLease'): LeaseId;
     dropUnused(): void;
   };
   readonly streams: {
@@ -316,7 +317,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   /** Grants the lease of a key with a time to live; null: the key has none. */
-  #leaseFor(ttlMillis: number | undefined): number | null {
+  #leaseFor(ttlMillis: number | undefined): LeaseId | null {
     if (ttlMillis === undefined) return null;
     return this.#parts.leases.grant(0, ttlMillis, this.#meta.index, 'keyLease');
   }
@@ -389,7 +390,9 @@ function isMetBy({ relation, target }: Compare, version: KeyVersion | null): boo
     if (version === null) return false;
     return isRelated(compareBytes(storedValue(version), target.value), relation);
   }
-  return isRelated((version?.[numberOf[target.of]] ?? 0) - target.number, relation);
+  const number = version?.[numberOf[target.of]] ?? 0;
+  if (number === target.number) return isRelated(0, relation);
+  return isRelated(number < target.number ? -1 : 1, relation);
 }
 
 const numberOf = {

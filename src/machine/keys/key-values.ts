@@ -11,6 +11,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { keyHistoryBytesMax } from '../../base/limits.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import { type KeyRow, StateRowError } from '../snapshot/state-rows.js';
@@ -75,7 +76,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   }
 
   /** Writes a key. `lease` must exist or be 0. */
-  put(key: ByteText, value: Uint8Array, lease: number): KeyVersion {
+  put(key: ByteText, value: Uint8Array, lease: LeaseId): KeyVersion {
     const old = this.#tree.find(key) ?? null;
     const modRevision = this.#revision + 1;
     const isNew = old === null || !old.isLive;

@@ -4,6 +4,7 @@
  * which no reader notices: a value may move in memory, and `previous` is cut after a compaction.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import { type ByteText, textBytes } from '../commands/byte-text.js';
 import type { KeyValue } from '../commands/key-commands.js';
 import {
@@ -19,7 +20,7 @@ export interface VersionNumbers {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
-  readonly lease: number;
+  readonly lease: LeaseId;
 }
 
 /** One version of one key. */
@@ -28,7 +29,7 @@ export class KeyVersion implements ValueOwner, VersionNumbers {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
-  readonly lease: number;
+  readonly lease: LeaseId;
   block: ValueBlock = noBlock;
   slot = 0;
   /** The previous version of the key; null: there is none, or it was compacted. */

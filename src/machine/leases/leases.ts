@@ -9,6 +9,7 @@
  */
 
 import { assert, unreachable } from '../../base/assert.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { ByteText } from '../commands/byte-text.js';
@@ -56,7 +57,7 @@ interface LeaseParts {
   /** Records age by the same time checkpoints. */
   readonly streams: { expire(index: Index, leaseMillis: number): void };
   /** Consumers hold records by leases. */
-  readonly groups: { release(lease: number): void };
+  readonly groups: { release(lease: LeaseId): void };
   /** The other parts that count in lease time. */
   readonly timed: readonly Timed[];
 }
@@ -66,9 +67,9 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   readonly #parts: LeaseParts;
   readonly #table = new Deadlines<Lease>();
   /** Leases of keys with a time to live that have lost their last key in this command. */
-  readonly #unused: number[] = [];
+  readonly #unused: LeaseId[] = [];
   /** The attached keys of each lease. Leases without keys are not in it. */
-  readonly #keys = new Map<number, Set<ByteText>>();
+  readonly #keys = new Map<LeaseId, Set<ByteText>>();
   #leaseMillis = 0;
   /** The last id that the machine chose. */
   #lastGiven = 0;
@@ -130,7 +131,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   /** Creates a lease. @param id 0: an unused one, at least `from`. @returns its id. */
-  grant(id: number, ttlMillis: number, from: number, kind: Lease['kind'] = 'lease'): number {
+  grant(id: LeaseId, ttlMillis: number, from: number, kind: Lease['kind'] = 'lease'): LeaseId {
     const given = id === 0 ? this.#free(from) : id;
     assert(!this.exists(given), 'a lease is granted once');
     this.#table.set({ kind, id: given, ttlMillis, endMillis: null });
@@ -146,7 +147,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   /** Restores a lease's full duration. @returns the duration; 0: the lease does not exist. */
-  renew(id: number): number {
+  renew(id: LeaseId): number {
     const lease = this.#table.get(id);
     if (lease === undefined) return 0;
     if (lease.endMillis !== null) this.#table.set({ ...lease, endMillis: null });
@@ -154,7 +155,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   /** Ends a lease and deletes its keys in one revision. @returns their number; null: no lease. */
-  revoke(id: number): number | null {
+  revoke(id: LeaseId): number | null {
     if (!this.exists(id)) return null;
     this.#table.delete(id);
     const keys = this.#keys.get(id);
@@ -181,18 +182,18 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     return ended;
   }
 
-  exists(id: number): boolean {
+  exists(id: LeaseId): boolean {
     return this.#table.get(id) !== undefined;
   }
 
-  attach(id: number, key: ByteText): void {
+  attach(id: LeaseId, key: ByteText): void {
     assert(this.exists(id), 'a key hangs on a lease that there is');
     const keys = this.#keys.get(id);
     if (keys === undefined) this.#keys.set(id, new Set([key]));
     else keys.add(key);
   }
 
-  detach(id: number, key: ByteText): void {
+  detach(id: LeaseId, key: ByteText): void {
     const keys = this.#keys.get(id);
     assert(keys?.delete(key) === true, 'only a key that hangs on a lease is taken off it');
     if (keys.size > 0) return;
@@ -201,18 +202,20 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   /** The state of a lease; null: it does not exist. */
-  state(id: number): LeaseState | null {
+  state(id: LeaseId): LeaseState | null {
     const lease = this.#table.get(id);
     if (lease === undefined) return null;
     const { ttlMillis, endMillis } = lease;
     return { ttlMillis, endMillis, keys: this.#keys.get(id) ?? [] };
   }
 
-  /** Ids of leases above `after`, ascending, at most `limit`. */
-  list(after: number, limit: number): readonly number[] {
-    const ids: number[] = [];
+  /** Ids of leases above `after`, ascending, at most `limit`. @param after 0: from the lowest */
+  list(after: LeaseId, limit: number): readonly LeaseId[] {
+    const ids: LeaseId[] = [];
     if (limit < 1) return ids;
-    for (const id of this.#table.idsFrom(after + 1)) if (ids.push(id) >= limit) break;
+    for (const id of this.#table.idsFrom(after === 0 ? undefined : after)) {
+      if (id !== after && ids.push(id) >= limit) break;
+    }
     return ids;
   }
 
@@ -229,7 +232,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
       return;
     }
     const { id, ttlMillis, endMillis } = row;
-    const isSound = id >= 1 && ttlMillis >= 1 && ttlMillis <= leaseTtlMillisMax;
+    const isSound = id !== 0 && ttlMillis >= 1 && ttlMillis <= leaseTtlMillisMax;
     const isInTime = endMillis === null || endMillis <= this.#leaseMillis + ttlMillis;
     if (!isSound || !isInTime || this.size >= leasesMax || !this.#table.restore(row)) {
       throw new StateRowError('a lease that cannot be');

@@ -9,6 +9,7 @@
  * each with its open records · delays · idempotency keys.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';
 import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
 import type { Deadline } from '../deadlines.js';
@@ -170,8 +171,8 @@ export type LeaseRow =
     }
   /** A lease, by ascending id. Its keys are not here: their own rows contain the lease. A
    * `keyLease` was created for a key with a time to live. */
-  | ({ readonly kind: 'lease' } & Deadline<number>)
-  | ({ readonly kind: 'keyLease' } & Deadline<number>);
+  | ({ readonly kind: 'lease' } & Deadline<LeaseId>)
+  | ({ readonly kind: 'keyLease' } & Deadline<LeaseId>);
 
 /** Rows of the key-value store. */
 export type KeyRow =
@@ -192,7 +193,7 @@ export type KeyRow =
       readonly modRevision: number;
       /** 0: the key was deleted. */
       readonly version: number;
-      readonly lease: number;
+      readonly lease: LeaseId;
       /** Length of the whole value. */
       readonly valueBytes: number;
       readonly part: Uint8Array;

@@ -13,6 +13,7 @@
 import { assert } from '../../base/assert.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
@@ -67,7 +68,7 @@ export class LeaseManager {
 
   /** The state of a lease, as far as this server knows; null when it does not exist. It never
    * expires before the remaining time given here. */
-  status(lease: number, withKeys: boolean): LeaseStatus | null {
+  status(lease: LeaseId, withKeys: boolean): LeaseStatus | null {
     const state = this.#deps.machine.leases.state(lease);
     if (state === null) return null;
     const { endMillis, ttlMillis } = state;
@@ -187,7 +188,7 @@ const gatherMillis = 50;
 type Answer = (outcome: CommandOutcome) => void;
 
 interface Keepalive {
-  readonly leases: readonly number[];
+  readonly leases: readonly LeaseId[];
   readonly answer: Answer;
 }
 

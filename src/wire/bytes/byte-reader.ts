@@ -59,6 +59,13 @@ export class ByteReader {
     return high * two32 + this.#view.getUint32(at, true);
   }
 
+  /** A signed number of 64 bits: a bigint only outside ±(2⁵³−1). */
+  i64(): number | bigint {
+    const at = this.#step(8);
+    const value = this.#view.getInt32(at + 4, true) * two32 + this.#view.getUint32(at, true);
+    return Number.isSafeInteger(value) ? value : this.#view.getBigInt64(at, true);
+  }
+
   /** The next `count` bytes as a view. */
   raw(count: number): Uint8Array {
     const at = this.#step(count);

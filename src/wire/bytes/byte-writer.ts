@@ -87,6 +87,20 @@ export class ByteWriter {
     this.#at += 8;
   }
 
+  /** @throws WireError unless `value` is a safe integer, or a bigint of 64 bits with a sign. */
+  i64(value: number | bigint): void {
+    if (typeof value === 'number' && value >= 0) {
+      this.u64(value);
+      return;
+    }
+    const fits =
+      typeof value === 'number' ? Number.isSafeInteger(value) : BigInt.asIntN(64, value) === value;
+    if (!fits) throw new WireError(`${value} is not a whole number of 64 bits`);
+    this.ensure(8);
+    this.#view.setBigInt64(this.#at, BigInt(value), true);
+    this.#at += 8;
+  }
+
   /** Bytes without a length: the reader must know it. */
   raw(value: Uint8Array): void {
     const count = value.length;

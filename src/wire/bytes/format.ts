@@ -5,6 +5,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { ByteReader } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
@@ -20,6 +21,12 @@ export interface Format<T> {
 export const u64: Format<number> = {
   write: (writer, value) => writer.u64(value),
   read: (reader) => reader.u64(),
+};
+
+/** The id of a lease, or 0. */
+export const leaseId: Format<LeaseId> = {
+  write: (writer, value) => writer.i64(value),
+  read: (reader) => reader.i64(),
 };
 
 /** A whole number from 1 on, or null, which is written as 0. */
@@ -290,6 +297,25 @@ export const numbers: Format<readonly number[]> = {
     return values;
   },
 };
+
+/** Ids of leases, as `numbers`. There, 0 stands for an id that is negative, 0 or a bigint.
+ * These ids follow in full. */
+export const leaseIds: Format<readonly LeaseId[]> = {
+  write: (writer, ids) => {
+    numbers.write(
+      writer,
+      ids.map((id) => (isCounter(id) ? id : 0)),
+    );
+    for (const id of ids) if (!isCounter(id)) writer.i64(id);
+  },
+  read: (reader) => numbers.read(reader).map((number) => number || otherId.read(reader)),
+};
+
+const otherId = checked(leaseId, (id) => !isCounter(id), 'an id with more bytes than it needs');
+
+function isCounter(id: LeaseId): id is number {
+  return typeof id === 'number' && id > 0;
+}
 
 function checkCount(count: number): void {
   if (count <= leasesPerCommandMax) return;

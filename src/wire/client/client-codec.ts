@@ -27,6 +27,8 @@ import {
   type Fields,
   type Format,
   flag,
+  leaseId,
+  leaseIds,
   list,
   maybe,
   numbers,
@@ -183,8 +185,8 @@ const request = union<ClientRequest, 'type'>(
     },
     readKeys: { code: 21, body: record({ ...id, op: question, consistency }) },
     seen: { code: 22, body: record({ ...noId, index: u64 }) },
-    lease: { code: 40, body: record({ ...id, lease: u64, withKeys: flag, consistency }) },
-    leases: { code: 41, body: record({ ...id, after: u64, limit: u64, consistency }) },
+    lease: { code: 40, body: record({ ...id, lease: leaseId, withKeys: flag, consistency }) },
+    leases: { code: 41, body: record({ ...id, after: leaseId, limit: u64, consistency }) },
     watch: {
       code: 42,
       body: record({
@@ -294,7 +296,7 @@ const group = record<GroupState>({
 });
 const named = record<NamedStream>({ name: stream, state: streamState });
 const leaseStatus = record<LeaseStatus>({
-  lease: u64,
+  lease: leaseId,
   ttlMillis: u64,
   remainingMillis: u64,
   more: flag,
@@ -360,7 +362,7 @@ const reply = union<ClientReply, 'type'>(
     keysRead: { code: 15, body: record({ ...id, revision: u64, result: answer }) },
     shown: { code: 16, body: record({ ...noId, index: u64 }) },
     lease: { code: 40, body: record({ ...id, state: leaseStatus }) },
-    leases: { code: 41, body: record({ ...id, more: flag, leases: numbers }) },
+    leases: { code: 41, body: record({ ...id, more: flag, leases: leaseIds }) },
     watched: { code: 42, body: record({ ...id, ...watched }) },
     progress: { code: 43, body: record({ ...id, revision: u64, behind: numbers }) },
     watchedAlike: { code: 44, body: record({ ...id, others: numbers, ...watched }) },

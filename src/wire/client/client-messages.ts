@@ -6,6 +6,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import type { Reply, StreamState } from '../../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../../machine/commands/group-commands.js';
 import type {
@@ -83,7 +84,7 @@ export interface NamedStream {
 
 /** A lease as readers see it. */
 export interface LeaseStatus {
-  readonly lease: number;
+  readonly lease: LeaseId;
   /** The time that a keepalive gives it, milliseconds. */
   readonly ttlMillis: number;
   /** The time left, milliseconds. It may be too high: the asked server's lease time can lag. */
@@ -386,7 +387,7 @@ export type ClientRequest =
   | {
       readonly type: 'lease';
       readonly id: number;
-      readonly lease: number;
+      readonly lease: LeaseId;
       readonly withKeys: boolean;
       readonly consistency: Consistency;
     }
@@ -394,7 +395,7 @@ export type ClientRequest =
   | {
       readonly type: 'leases';
       readonly id: number;
-      readonly after: number;
+      readonly after: LeaseId;
       readonly limit: number;
       readonly consistency: Consistency;
     }
@@ -486,7 +487,7 @@ export type ClientReply =
   | {
       readonly type: 'leases';
       readonly id: number;
-      readonly leases: readonly number[];
+      readonly leases: readonly LeaseId[];
       /** Whether there are more after the last. */
       readonly more: boolean;
     }
