@@ -244,9 +244,9 @@ bench-deps: ## Install etcd, ZooKeeper and a JRE for bench-compare, with apt-get
 	else echo "install etcd, ZooKeeper and a Java runtime: bench-compare starts its own" >&2; fi
 
 etcd-deps: ## Install etcd with apt-get; tests compare their answers with it
-	@if command -v etcd >/dev/null; then echo "etcd is installed"; \
+	@if command -v etcd >/dev/null && command -v etcdctl >/dev/null; then echo "etcd is installed"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
-	  set -- install -y -q --no-install-recommends etcd-server; \
+	  set -- install -y -q --no-install-recommends etcd-server etcd-client; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install etcd, or its tests are skipped" >&2; fi
 

@@ -3,17 +3,14 @@
  * field. `make etcd-deps` installs etcd. SEED and COUNT choose other calls, and more.
  */
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { createServer } from '../../src/server/embed.js';
-import { freePort } from '../process/free-port.js';
+import { withFolder } from '../server/with-folder.js';
 import { type Answer, EtcdClient } from './etcd-client.js';
 import { type RandomCall, RandomCalls } from './random-calls.js';
+import { RealEtcd, testWithEtcd } from './real-etcd.js';
 
 const seed = Number(process.env['SEED'] ?? 1);
 const count = Number(process.env['COUNT'] ?? 500);
@@ -41,30 +38,6 @@ function plain(_name: string, value: unknown): unknown {
   return value instanceof Uint8Array ? Buffer.from(value).toString('hex') : value;
 }
 
-async function startEtcd(data: string): Promise<{ process: ChildProcess; address: string }> {
-  const [clients, peers] = [await freePort(), await freePort()];
-  const url = (port: number): string => `http://127.0.0.1:${port}`;
-  const options = {
-    'data-dir': data,
-    'listen-client-urls': url(clients),
-    'advertise-client-urls': url(clients),
-    'listen-peer-urls': url(peers),
-    'initial-advertise-peer-urls': url(peers),
-    'initial-cluster': `default=${url(peers)}`,
-  };
-  const words = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]);
-  const etcd = spawn('etcd', words, { stdio: ['ignore', 'ignore', 'pipe'] });
-  await new Promise<void>((resolve, reject) => {
-    let log = '';
-    etcd.stderr.on('data', (bytes) => {
-      log += bytes;
-      if (/ready to serve client requests|serving (?:insecure )?client/i.test(log)) resolve();
-    });
-    etcd.once('exit', () => reject(new Error(`etcd ended:\n${log}`)));
-  });
-  return { process: etcd, address: `127.0.0.1:${clients}` };
-}
-
 async function compare(addresses: readonly string[]): Promise<void> {
   const clients = addresses.map((address) => new EtcdClient(address));
   const calls = new RandomCalls(new Rng(seed));
@@ -83,22 +56,13 @@ async function compare(addresses: readonly string[]): Promise<void> {
   for (const client of clients) client.close();
 }
 
-const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
-if (!hasEtcd) console.warn('skipped: etcd is not installed (make etcd-deps)');
-
-(hasEtcd ? test : test.skip)(`${count} random calls have the answers of etcd`, async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-reference-'));
-  const etcd = await startEtcd(join(folder, 'etcd'));
-  try {
-    const data = join(folder, 'quorate');
+testWithEtcd(`${count} random calls have the answers of etcd`, () =>
+  withFolder(async (folder) => {
+    await using etcd = await RealEtcd.start(`${folder}/etcd`);
+    const data = `${folder}/quorate`;
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     await compare([server.addresses[0] as string, etcd.address]);
-  } finally {
-    const ended = new Promise((resolve) => etcd.process.once('exit', resolve));
-    etcd.process.kill('SIGKILL');
-    await ended;
-    rmSync(folder, { recursive: true });
-  }
-});
+  }),
+);
 
 test.run();

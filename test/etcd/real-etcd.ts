@@ -1,0 +1,82 @@
+/**
+ * etcd itself, as a process. `make etcd-deps` installs it.
+ */
+
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { promisify } from 'node:util';
+import { test } from 'uvu';
+import { freePort } from '../process/free-port.js';
+
+function isInstalled(program: string, word: string): boolean {
+  if (spawnSync(program, [word]).status === 0) return true;
+  console.warn(`skipped: ${program} is not installed (make etcd-deps)`);
+  return false;
+}
+
+/** Like `test`, but skips it if etcd is missing. */
+export const testWithEtcd =
+  isInstalled('etcd', '--version') && isInstalled('etcdctl', 'version') ? test : test.skip;
+
+/** Runs `etcdctl`. @returns what it printed. */
+export async function etcdctl(...words: string[]): Promise<string> {
+  return (await promisify(execFile)('etcdctl', words, { timeout: 60_000 })).stdout;
+}
+
+/** A cluster of one etcd. It is killed at the end of an `await using` block. */
+export class RealEtcd {
+  /** `host:port` */
+  readonly address: string;
+  readonly #words: readonly string[];
+  #process: ChildProcess | null = null;
+
+  private constructor(data: string, clients: number, peers: number) {
+    this.address = `127.0.0.1:${clients}`;
+    const options = {
+      'data-dir': data,
+      'listen-client-urls': `http://${this.address}`,
+      'advertise-client-urls': `http://${this.address}`,
+      'listen-peer-urls': `http://127.0.0.1:${peers}`,
+      'initial-advertise-peer-urls': `http://127.0.0.1:${peers}`,
+      'initial-cluster': `default=http://127.0.0.1:${peers}`,
+      // A start waits for an election.
+      'heartbeat-interval': '20',
+      'election-timeout': '100',
+      'max-request-bytes': '8000000',
+    };
+    this.#words = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]);
+  }
+
+  static async start(data: string): Promise<RealEtcd> {
+    const etcd = new RealEtcd(data, await freePort(), await freePort());
+    await etcd.start();
+    return etcd;
+  }
+
+  /** Starts it again, with the same address. */
+  async start(): Promise<void> {
+    const etcd = spawn('etcd', this.#words, { stdio: ['ignore', 'ignore', 'pipe'] });
+    this.#process = etcd;
+    await new Promise<void>((resolve, reject) => {
+      let log = '';
+      etcd.stderr.on('data', (bytes) => {
+        log += bytes;
+        if (/ready to serve client requests|serving (?:insecure )?client/i.test(log)) resolve();
+      });
+      etcd.once('exit', () => reject(new Error(`etcd ended:\n${log}`)));
+    });
+  }
+
+  async kill(): Promise<void> {
+    if (this.#process?.kill('SIGKILL')) await once(this.#process, 'exit');
+  }
+
+  /** Runs `etcdctl` with it. */
+  ctl(...words: string[]): Promise<string> {
+    return etcdctl('--endpoints', this.address, '--command-timeout', '30s', ...words);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill();
+  }
+}
