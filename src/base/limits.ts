@@ -84,3 +84,6 @@ export const leasesPerCommandMax = 10_000;
 
 /** Largest index, term, revision or sequence: above it, a double is not exact any more. */
 export const counterMax = Number.MAX_SAFE_INTEGER;
+
+/** Highest revision of another store that a cluster can continue above. Half of all remain. */
+export const revisionSkippedMax = 2 ** 52;

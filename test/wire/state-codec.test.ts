@@ -65,6 +65,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     live: counter,
     changes: counter,
   }),
+  fc.record({ kind: fc.constant('revisionGap' as const), after: counter, before: counter }),
   fc.record({
     kind: fc.constant('keyVersion' as const),
     key: bytes,

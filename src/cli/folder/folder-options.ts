@@ -67,7 +67,7 @@ export function addSnapshot(program: Command): void {
     });
   snapshot
     .command('restore')
-    .argument('<file>', 'backup file', readName)
+    .argument('<file>', 'backup file, or a file of etcdctl snapshot save', readName)
     .description('create the first server of a new cluster from a backup')
     .option('--data <dir>', 'data folder to create (default: data/<id>)', readName)
     .option('-i, --id <name>', 'name of the server (default: the one that made it)', readName)
@@ -78,6 +78,7 @@ export function addSnapshot(program: Command): void {
       'ids of other lost clusters whose clients switch to this one',
       readList,
     )
+    .option('--without-users', 'accept that the users and roles of etcd are lost')
     .addHelpText(
       'after',
       examples('snapshot restore monday.backup', 'snapshot restore monday.backup --replace'),
@@ -106,5 +107,6 @@ interface RestoreFlags {
   readonly id?: string;
   readonly cluster?: string;
   readonly replace?: true;
+  readonly withoutUsers?: true;
   readonly replaceAlso?: readonly string[];
 }

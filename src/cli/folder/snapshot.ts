@@ -4,8 +4,9 @@
  */
 
 import { existsSync } from 'node:fs';
+import type { EtcdSummary } from '../../server/migration/etcd-file.js';
 import type { BackupSummary } from '../../server/offline/backup.js';
-import type { RestoreWords } from '../../server/offline/restore-backup.js';
+import type { RestoredCluster, RestoreWords } from '../../server/offline/restore-backup.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
 import { Progress, sizeText } from '../base/progress.js';
@@ -53,7 +54,12 @@ function printSaved(summary: BackupSummary, isJson: boolean): void {
 /** Verifies a whole backup file. */
 export async function verifySnapshot(file: string, isJson: boolean): Promise<void> {
   const { verifyBackup } = await import('../../server/offline/backup.js');
-  const summary = await withProgress('verified', (reported) => verifyBackup(file, reported));
+  const { importEtcd, isEtcdSnapshot } = await import('../../server/migration/etcd-import.js');
+  const summary = await withProgress('verified', async (reported) =>
+    isEtcdSnapshot(file)
+      ? (await importEtcd(file, reported)).summary
+      : verifyBackup(file, reported),
+  );
   if (isJson) printJson(summary);
   else print(`${printable(file)} is not damaged: it contains ${summaryText(summary)}`);
 }
@@ -69,19 +75,25 @@ export async function restoreSnapshot(
     restoreBackup(file, words, reported),
   );
   if (isJson) return printJson(restored);
-  const { cluster, clusterId, server, data, from, replaces } = restored;
+  const { cluster, clusterId, server, data, from } = restored;
   const start = `quorate start --id ${server} --cluster ${cluster} --data ${data}`;
   print(
     [
       `${printable(data)} contains ${summaryText(from)}`,
       `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
-      replaces.length === 0
-        ? 'clients of the old cluster will not use it; if it is lost, restore with --replace'
-        : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`,
+      clientsText(restored),
       `start it:   ${printable(start)}`,
       'then start the other servers with empty data folders and --peers set to this one',
     ].join('\n'),
   );
+}
+
+function clientsText({ from, revision, replaces }: RestoredCluster): string {
+  if ('format' in from)
+    return `its revisions continue at ${revision}, above all that etcd has used`;
+  return replaces.length === 0
+    ? 'clients of the old cluster will not use it; if it is lost, restore with --replace'
+    : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
 }
 
 async function withProgress<T>(
@@ -96,7 +108,13 @@ async function withProgress<T>(
   }
 }
 
-function summaryText(summary: BackupSummary): string {
+function summaryText(summary: BackupSummary | EtcdSummary): string {
+  const file = `${sizeText(summary.bytes)}, SHA-256 ${summary.sha256}`;
+  if ('format' in summary) {
+    const { revision, oldestRevision, keys, leases } = summary;
+    const counts = `${counted(keys, 'key')}, ${counted(leases, 'lease')}`;
+    return `a snapshot of etcd with revisions ${oldestRevision} to ${revision}, ${counts}, ${file}`;
+  }
   const { cluster, clusterId, index, term, revision, keys, streams, leases, time } = summary;
   const whose = `cluster "${printable(cluster)}" (${clusterId.slice(0, 12)})`;
   return [
@@ -106,8 +124,7 @@ function summaryText(summary: BackupSummary): string {
     counted(streams, 'stream'),
     counted(leases, 'lease'),
     `taken ${time} from ${printable(summary.server)}`,
-    sizeText(summary.bytes),
-    `SHA-256 ${summary.sha256}`,
+    file,
   ].join(', ');
 }
 

@@ -432,6 +432,7 @@ const rows: RowFormats<KeyRow> = {
     place: 'once',
     body: record({ revision: u64, compactedRevision: u64, live: u64, changes: u64 }),
   },
+  revisionGap: { code: 15, body: record({ after: u64, before: u64 }) },
   keyVersion: { code: 14, body: keyVersion },
   valuePart: { code: 6, place: 'among', body: record({ part }) },
 };

@@ -4,6 +4,7 @@
  * only on its content, so that all replicas compact at the same point.
  */
 
+import type { RevisionGap } from '../snapshot/state-rows.js';
 import type { KeyVersion } from './key-version.js';
 
 /** A change: the new version, and the one before it; null: there was none. */
@@ -21,6 +22,8 @@ export interface ChangeBook {
   /** The revision at which this store became that of another cluster, since this server started.
    * The revisions that were skipped before it have no changes. 0: this did not happen. */
   readonly beganAnewAt: number;
+  /** The revisions that an import skipped; null: none. */
+  readonly gap: RevisionGap | null;
   /** All changes in memory. Later writes may appear in it. */
   readonly history: HistoryView;
   /** Keeps changes from this revision on in memory, even compacted ones, until the next call. It

@@ -6,7 +6,7 @@
  */
 
 import { textBytes } from '../commands/byte-text.js';
-import { type KeyRow, valuePartBytesMax } from '../snapshot/state-rows.js';
+import { type KeyRow, type RevisionGap, valuePartBytesMax } from '../snapshot/state-rows.js';
 import type { HistoryView } from './key-history.js';
 import type { TreeView } from './key-tree.js';
 import type { KeyVersion } from './key-version.js';
@@ -16,6 +16,7 @@ import { storedValue } from './value-blocks.js';
 export interface RetainedKeys {
   readonly revision: number;
   readonly compactedRevision: number;
+  readonly gap: RevisionGap | null;
   readonly tree: TreeView;
   readonly history: HistoryView;
 }
@@ -51,6 +52,7 @@ export function* keyRows(keys: RetainedKeys): Generator<KeyRow> {
   const { revision, compactedRevision, tree, history } = keys;
   const changes = history.length - history.placeOf(compactedRevision);
   yield { kind: 'keys', revision, compactedRevision, live: tree.live, changes };
+  if (keys.gap !== null) yield { kind: 'revisionGap', ...keys.gap };
   for (const version of retainedVersions(keys)) {
     const { createRevision, modRevision, valueBytes, lease } = version;
     const value = storedValue(version);

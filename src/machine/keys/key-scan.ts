@@ -12,7 +12,7 @@ import type { ByteText } from '../commands/byte-text.js';
 import type { RangeOp, RangeResult } from '../commands/key-commands.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
 import type { TakeVersion, TreeView } from './key-tree.js';
-import { compactedAway, type KeyValues } from './key-values.js';
+import { compactedAway, gapFault, type KeyValues } from './key-values.js';
 import { answerBytesOf, type KeyVersion, keyValueOf, versionAt } from './key-version.js';
 import { storedValue } from './value-blocks.js';
 
@@ -27,7 +27,8 @@ export function revisionFault(keys: KeyValues, revision: number): ErrorInfo | nu
     const message = `revision ${revision} does not exist yet: the current one is ${newest}`;
     return { code: 'FUTURE_REVISION', message, expected: newest };
   }
-  return revision < compactedRevision ? compactedAway(revision, compactedRevision) : null;
+  if (revision < compactedRevision) return compactedAway(revision, compactedRevision);
+  return gapFault(keys, revision);
 }
 
 /** One query that is being answered. */

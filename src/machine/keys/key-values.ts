@@ -14,7 +14,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { keyHistoryBytesMax } from '../../base/limits.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
-import { type KeyRow, StateRowError } from '../snapshot/state-rows.js';
+import { type KeyRow, type RevisionGap, StateRowError } from '../snapshot/state-rows.js';
 import { type ChangeBook, type HistoryView, KeyHistory } from './key-history.js';
 import type { KeyDeletion, LeaseAttachments } from './key-leases.js';
 import type { FrozenKeys } from './key-rows.js';
@@ -34,6 +34,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   #revision = 1;
   #compactedRevision = 0;
   #beganAnewAt = 0;
+  #gap: RevisionGap | null = null;
   /** Whether something was written since the last `commit`. */
   #isWriting = false;
   /** Bytes of the live keys, and of their values. */
@@ -62,6 +63,10 @@ export class KeyValues implements KeyDeletion, ChangeBook {
 
   get beganAnewAt(): number {
     return this.#beganAnewAt;
+  }
+
+  get gap(): RevisionGap | null {
+    return this.#gap;
   }
 
   /** The newest version of each key. Later writes may appear in it. */
@@ -147,6 +152,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     return {
       revision: this.#revision,
       compactedRevision: this.#compactedRevision,
+      gap: this.#gap,
       tree: this.#tree.freeze(),
       history: this.#history.view(true),
       done: this.read(),
@@ -184,6 +190,40 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     this.#keptFrom = revision;
   }
 
+  // ---- importing ----
+
+  /**
+   * Repeats a change of another store, with its numbers. Earlier versions may be missing.
+   * @returns the revision before which the history must be compacted because of that; else 0.
+   * @throws StateRowError when no store can have this change here.
+   */
+  replay(key: ByteText, numbers: VersionNumbers, value: Uint8Array): number {
+    const { modRevision } = numbers;
+    const fault = modRevision > this.#revision ? firstFault(numbers, null) : 'a change too late';
+    if (fault !== null) throw new StateRowError(fault);
+    if (modRevision > this.#revision + 1) {
+      this.commit();
+      this.#revision = modRevision - 1;
+    }
+    const old = this.#tree.find(key) ?? null;
+    const now = new KeyVersion(old?.key ?? key, numbers, old);
+    if (now.isLive) this.#values.place(now, value.length).set(value);
+    this.#write(now, old);
+    // etcd may change a key twice in one revision. No snapshot could begin with that revision.
+    if (old?.modRevision === modRevision) return modRevision + 1;
+    return nextFault(numbers, old) === null ? 0 : modRevision;
+  }
+
+  /** Ends the replay, continues behind the gap, and compacts up to a revision. All leases of live
+   * keys must exist. */
+  replayed(gap: RevisionGap, compacted: number): void {
+    this.commit();
+    this.#gap = gap;
+    this.#revision = gap.before;
+    if (compacted > this.#compactedRevision) this.compact(compacted);
+    this.#attachAll();
+  }
+
   // ---- restoring ----
 
   /** Restores a row, in the order of key-rows.ts.
@@ -191,6 +231,10 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   restore(row: KeyRow): void {
     if (row.kind === 'valuePart') return this.#fill(row.part);
     if (this.#unfilled !== null) throw new StateRowError('a value without its end');
+    if (row.kind === 'revisionGap') {
+      this.#gap = { after: row.after, before: row.before };
+      return;
+    }
     if (row.kind === 'keys') {
       this.#frozen = row;
       this.#compactedRevision = row.compactedRevision;
@@ -211,6 +255,10 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     if (!isSound) throw new StateRowError('changes from behind the end');
     this.#revision = revision;
     this.#history.forget(this.#compactedRevision);
+    this.#attachAll();
+  }
+
+  #attachAll(): void {
     for (const entries of this.#tree.leaves()) {
       for (const { lease, key } of entries) {
         if (lease === 0) continue;
@@ -299,6 +347,15 @@ export class KeyValues implements KeyDeletion, ChangeBook {
 export function compactedAway(revision: number, compacted: number): ErrorInfo {
   const message = `revision ${revision} is compacted: the oldest available one is ${compacted}`;
   return { code: 'COMPACTED', message, expected: compacted };
+}
+
+/** The error for a revision that an import skipped; null: it is another one. */
+export function gapFault(
+  { gap, compactedRevision }: ChangeBook,
+  revision: number,
+): ErrorInfo | null {
+  if (gap === null || revision <= gap.after || revision >= gap.before) return null;
+  return compactedAway(revision, Math.max(gap.before, compactedRevision));
 }
 
 function deletionAt(modRevision: number): VersionNumbers {

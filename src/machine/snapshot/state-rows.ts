@@ -174,6 +174,13 @@ export type LeaseRow =
   | ({ readonly kind: 'lease' } & Deadline<LeaseId>)
   | ({ readonly kind: 'keyLease' } & Deadline<LeaseId>);
 
+/** Revisions that a store skipped when it was imported, without the two ends. The other store may
+ * have used them for changes that this one does not have. */
+export interface RevisionGap {
+  readonly after: number;
+  readonly before: number;
+}
+
 /** Rows of the key-value store. */
 export type KeyRow =
   /** Always there, before the versions. */
@@ -185,6 +192,8 @@ export type KeyRow =
       readonly live: number;
       readonly changes: number;
     }
+  /** Only in a store that was imported. */
+  | ({ readonly kind: 'revisionGap' } & RevisionGap)
   /** A version of a key, in the order of key-rows.ts, with the beginning of its value. */
   | {
       readonly kind: 'keyVersion';

@@ -11,7 +11,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { ChangeBook } from '../../machine/keys/key-history.js';
-import { compactedAway } from '../../machine/keys/key-values.js';
+import { compactedAway, gapFault } from '../../machine/keys/key-values.js';
 import type { WatchRequest } from '../../wire/client/client-messages.js';
 import type { ClientWatches, WatchListener } from '../api.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
@@ -128,6 +128,11 @@ export class KeyWatches {
   /** Makes a group of waiting watches, which starts at the lowest of their positions. */
   #nextGroup(book: ChangeBook): WatcherGroup {
     const batch = this.#queue.splice(0, watchesTogether);
+    for (const watch of batch) {
+      // Its client has seen changes that this store does not have.
+      const fault = gapFault(book, watch.next - 1) && gapFault(book, watch.next);
+      if (fault !== null && watch.place === 'queued') lose(watch, fault);
+    }
     const waiting = batch.filter(({ place }) => place === 'queued');
     let next = book.revision + 1;
     let skipped = 0;
@@ -145,11 +150,7 @@ export class KeyWatches {
     if (group.next >= compactedRevision) return;
     for (const watch of group.disband()) {
       if (watch.next >= compactedRevision) group.add(watch);
-      else {
-        watch.place = 'over';
-        watch.owner.behind.delete(watch);
-        watch.owner.listener.ended(watch.id, compactedAway(watch.next, compactedRevision));
-      }
+      else lose(watch, compactedAway(watch.next, compactedRevision));
     }
     group.skipTo(compactedRevision);
   }
@@ -167,6 +168,12 @@ export class KeyWatches {
     const isIdle = this.#live.index.size === 0;
     this.#deps.book()?.keepFrom(isIdle ? Number.POSITIVE_INFINITY : this.#live.next);
   }
+}
+
+function lose(watch: KeyWatch, why: ErrorInfo): void {
+  watch.place = 'over';
+  watch.owner.behind.delete(watch);
+  watch.owner.listener.ended(watch.id, why);
 }
 
 /** The watches of one client. */

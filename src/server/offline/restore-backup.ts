@@ -1,7 +1,8 @@
 /**
- * Creates a data folder from a backup, for the first server of a new cluster, which continues with
- * the data that clients had stored in the old one. Its bootstrap record is that of any server that
- * creates a cluster alone. Its log begins at the backup's state (storage/offline/new-folder.ts).
+ * Creates a data folder from a backup or a snapshot of etcd, for the first server of a new cluster,
+ * which continues with the data that clients had stored in the old one. Its bootstrap record is
+ * that of any server that creates a cluster alone. Its log begins at the backup's state
+ * (storage/offline/new-folder.ts).
  *
  * Invariant: nothing that exists is overwritten, and a folder that could not be completed is left
  * empty.
@@ -25,6 +26,8 @@ import { bootstrapAlone, randomHex } from '../folder/bootstrap.js';
 import { lockStopped, makeFolder } from '../folder/folder-access.js';
 import { segmentBytesFor } from '../folder/segment-bytes.js';
 import { newHash } from '../folder/snapshots.js';
+import type { EtcdSummary } from '../migration/etcd-file.js';
+import { importEtcd, isEtcdSnapshot } from '../migration/etcd-import.js';
 import { type BackupSummary, type Reported, readWhole, summaryOf, wait } from './backup.js';
 
 /** What an empty data folder may contain besides our lock: a folder of the file system. */
@@ -41,13 +44,15 @@ export interface RestoreWords {
   /** Set if the cluster in the backup is lost: the new one replaces it, and those with these ids.
    * Their clients switch to the new one. @default it is a copy, which these clients refuse */
   readonly replaces?: readonly string[];
+  /** Accepts a snapshot of etcd although its users and roles are lost. */
+  readonly withoutUsers?: boolean;
   /** See `WalOptions`. */
   readonly segmentBytesMax?: number;
 }
 
 /** A new cluster, ready for its first start. */
 export interface RestoredCluster {
-  readonly from: BackupSummary;
+  readonly from: BackupSummary | EtcdSummary;
   readonly cluster: string;
   readonly clusterId: string;
   readonly server: string;
@@ -68,22 +73,21 @@ export async function restoreBackup(
   words: RestoreWords,
   reported: Reported,
 ): Promise<RestoredCluster> {
-  refuseWrong(words);
+  const usual = checkedNames(words);
   if (words.data !== undefined) refuseFull(words.data);
-  const { backup, machine } = await readWhole(file, reported);
-  const from = summaryOf(file, backup, machine);
-  const { cluster = from.cluster, id = from.server, data = `data/${id}` } = words;
-  const replaces = replacedIn(words, machine, from.clusterId);
+  const source = await (isEtcdSnapshot(file) ? fromEtcd : fromBackup)(file, words, reported);
+  const { from, machine, replaces, backup, names = usual } = source;
+  const { cluster = names.cluster, id = names.id, data = `data/${id}` } = words;
   makeFolder(data);
   const lock = await lockStopped(data);
   try {
     refuseFull(data);
-    const made = await newCluster(machine, from, { id, cluster, replaces });
+    const made = await newCluster(source, { id, cluster });
     const order = {
       folder: { disk: new NodeDisk(), directory: data, checksum: crc32 },
       newHash,
       log: silentLog,
-      backup: file,
+      backup,
       segmentBytesMax: words.segmentBytesMax ?? segmentBytesFor(data),
       progress: reported,
       ...made,
@@ -104,6 +108,50 @@ export async function restoreBackup(
   }
 }
 
+interface Names {
+  readonly id: string;
+  readonly cluster: string;
+}
+
+/** The first state of the new cluster, and where it comes from. */
+interface Source {
+  readonly from: RestoredCluster['from'];
+  /** Its revision is far above those of the old cluster. */
+  readonly machine: Machine;
+  /** For the history of configurations. */
+  readonly origin: string;
+  readonly names?: Names;
+  readonly replaces: readonly ReplacedCluster[];
+  readonly backup: NewFolderOrder['backup'];
+}
+
+async function fromBackup(file: string, words: RestoreWords, reported: Reported): Promise<Source> {
+  const { backup, machine } = await readWhole(file, reported);
+  const from = summaryOf(file, backup, machine);
+  const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
+  const names = { id: from.server, cluster: from.cluster };
+  const replaces = replacedIn(words, machine, from.clusterId);
+  machine.beginAnew();
+  return { from, machine, origin, names, replaces, backup: file };
+}
+
+async function fromEtcd(file: string, words: RestoreWords, reported: Reported): Promise<Source> {
+  if (words.replaces !== undefined) {
+    const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
+    throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
+  }
+  const { summary: from, machine, auth } = await importEtcd(file, reported);
+  if ((auth.isEnabled || auth.users > 0) && words.withoutUsers !== true) {
+    const state = auth.isEnabled ? 'on' : 'off';
+    const message =
+      `${file} has users (${auth.users}), and authentication is ${state}. ` +
+      'Quorate has no users yet, so every client could read and change every key: add ' +
+      '--without-users to accept that';
+    throw new QuorateError('BAD_REQUEST', message);
+  }
+  return { from, machine, origin: `etcd at revision ${from.revision}`, replaces: [], backup: null };
+}
+
 /** The clusters that the new one replaces. */
 function replacedIn(
   { replaces }: RestoreWords,
@@ -117,17 +165,10 @@ function replacedIn(
   return replacedBy([{ clusterId, sharedIndex }, ...others], machine.configuration().configuration);
 }
 
-interface NewCluster {
-  readonly id: string;
-  readonly cluster: string;
-  readonly replaces: readonly ReplacedCluster[];
-}
-
 /** Creates a cluster of one server, whose log begins with the state of another cluster. */
 async function newCluster(
-  machine: Machine,
-  from: BackupSummary,
-  { id: name, cluster: clusterName, replaces }: NewCluster,
+  { machine, origin: from, replaces }: Source,
+  { id: name, cluster: clusterName }: Names,
 ): Promise<Pick<NewFolderOrder, 'identity' | 'origin' | 'header' | 'chunks'>> {
   const privateKey = await generatePeerKey();
   const incarnation = randomHex();
@@ -136,12 +177,10 @@ async function newCluster(
   // New servers start from this configuration, so they know the replaced clusters at once, too.
   const origin = { ...bootstrapped, configuration: { ...bootstrapped.configuration, replaces } };
   const membership: Membership = { clusterName, clusterId, memberId, joinIndex: 0 };
-  machine.beginAnew();
   const { base, timeMillis, version, rows } = machine.freeze();
   const index = numbersBehind(base.index);
-  const reason =
-    `restored by the operator on ${hostname()} at ${new Date().toISOString()}, from cluster ` +
-    `${from.clusterId.slice(0, 12)} at entry ${base.index}`;
+  const time = new Date().toISOString();
+  const reason = `restored by the operator on ${hostname()} at ${time}, from ${from}`;
   const { term } = base;
   const configuration = { ...origin.configuration, reason };
   const beginning = { index, term, timeMillis, reason, foundingMember: memberId };
@@ -158,14 +197,15 @@ async function newCluster(
   };
 }
 
-/** Checks names as `quorate start` does. */
-function refuseWrong({ id, data, cluster, replaces = [] }: RestoreWords): void {
+/** Checks names as `quorate start` does. @returns them, or its defaults. */
+function checkedNames({ id, data, cluster, replaces = [] }: RestoreWords): Names {
   const read = readConfig({ flags: { id, data, cluster }, environment: {} });
   const faults = read.ok ? [] : [...read.faults];
   for (const lost of replaces) {
     if (!/^[0-9a-f]{64}$/.test(lost)) faults.push(`"${lost}" is not a cluster id (64 hex digits)`);
   }
-  if (faults.length > 0) throw new QuorateError('BAD_REQUEST', faults.join('; '));
+  if (read.ok && faults.length === 0) return read.config;
+  throw new QuorateError('BAD_REQUEST', faults.join('; '));
 }
 
 function refuseFull(folder: string): void {

@@ -34,8 +34,8 @@ export interface NewFolderOrder {
   /** The base of the new log, and the state there. */
   readonly header: SnapshotHeader;
   readonly chunks: StateChunks;
-  /** Path of the backup with the entries. */
-  readonly backup: string;
+  /** Path of the backup with the entries; null: there are none. */
+  readonly backup: string | null;
   /** Length at which a segment is closed, bytes. */
   readonly segmentBytesMax: number;
   /** Called with the bytes of the backup read so far, and their total. */
@@ -80,6 +80,7 @@ export function writeNewFolder(order: NewFolderOrder, done: Done): void {
 
 function copyEntries(order: NewFolderOrder, segments: ForeignSegments, done: Done): void {
   const { folder, newHash, backup, progress } = order;
+  if (backup === null) return done(null);
   const { disk, checksum } = folder;
   let isBehind = false;
   const sink = {

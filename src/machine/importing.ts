@@ -1,0 +1,73 @@
+/**
+ * Builds a machine from the leases and the changes of keys of another store, such as etcd. Every
+ * version keeps its numbers. The oldest history is compacted while the changes arrive, so the
+ * memory that this takes is that of the result.
+ *
+ * Invariant: whatever it is given, the result can be frozen and restored, or it throws
+ * StateRowError.
+ */
+
+import type { LeaseId } from '../base/lease-id.js';
+import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../base/limits.js';
+import type { LogBase } from '../raft/types.js';
+import { byteText } from './commands/byte-text.js';
+import type { KeyValue } from './commands/key-commands.js';
+import { Machine, MachineParts } from './machine.js';
+import { numbersBehind } from './new-cluster.js';
+import { StateRowError } from './snapshot/state-rows.js';
+import type { Weight } from './state-part.js';
+
+const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
+
+/** The state belongs to no cluster yet (new-cluster.ts). */
+const base: LogBase = {
+  index: 0,
+  term: 1,
+  configurationIndex: 0,
+  configuration: { ...noMembers, reason: 'imported' },
+};
+
+/** See the head of the file. */
+export class MachineImporting {
+  readonly #parts = MachineParts.of(base);
+  /** The history is complete from this revision on. */
+  #completeFrom = 0;
+
+  /** The memory of the keys so far. */
+  get weight(): Weight {
+    return this.#parts.keys.weight;
+  }
+
+  /** Adds a lease, with its full duration. */
+  lease(id: LeaseId, ttlMillis: number): void {
+    const { leases } = this.#parts;
+    if (id === 0 || leases.exists(id)) throw new StateRowError(`lease ${id} cannot be`);
+    if (leases.size >= leasesMax) throw new StateRowError(`more than ${leasesMax} leases`);
+    leases.grant(id, Math.min(Math.max(ttlMillis, leaseTtlMillisMin), leaseTtlMillisMax), 0);
+  }
+
+  /** Adds the next change. A deletion has version 0. */
+  change(pair: KeyValue): void {
+    const from = this.#parts.store.replay(byteText(pair.key), pair, pair.value);
+    this.#completeFrom = Math.max(this.#completeFrom, from);
+  }
+
+  /**
+   * The other store may have gone on after this state, so revisions continue far above.
+   * @param revision that of the other store, at least that of the last change and `compacted`
+   * @param compacted the revision of its last compaction; 0: there was none
+   */
+  finish(revision: number, compacted: number, timeMillis: number): Machine {
+    const { store, leases } = this.#parts;
+    for (const entries of store.tree.leaves()) {
+      for (const { lease } of entries) {
+        // etcd keeps a key for ever if it has lost the lease.
+        if (lease !== 0 && !leases.exists(lease)) this.lease(lease, leaseTtlMillisMax);
+      }
+    }
+    const gap = { after: revision, before: numbersBehind(revision) };
+    store.replayed(gap, Math.max(compacted, this.#completeFrom));
+    this.#parts.timeMillis = timeMillis;
+    return new Machine(base, this.#parts);
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * Reads a snapshot file of etcd (etcd-file.ts) into a machine. It checks the hash first. Memory:
+ * one page of the file, and the resulting state.
+ */
+
+import * as fs from 'node:fs';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { QuorateError } from '../../base/errors.js';
+import { commandBytesMax, keyBytesMax } from '../../base/limits.js';
+import { oneLine } from '../../base/one-line.js';
+import { KeyValue } from '../../front/etcd/etcd-messages.js';
+import { decode, ProtobufError } from '../../grpc/protobuf.js';
+import { MachineImporting } from '../../machine/importing.js';
+import type { Machine } from '../../machine/machine.js';
+import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import type { StateBounds } from '../../replica/health/state-quota.js';
+import { WireError } from '../../wire/bytes/wire-error.js';
+import type { Reported } from '../offline/backup.js';
+import { stateBounds } from '../state-bounds.js';
+import type { BoltEntry } from './bolt-format.js';
+import { BoltReader, isBoltFile } from './bolt-reader.js';
+import {
+  compactionNames,
+  type EtcdSummary,
+  etcdSummary,
+  hashOf,
+  positionBytes,
+  revisionOf,
+  StoredLease,
+} from './etcd-file.js';
+
+const hashBytes = 32;
+
+/** Changes between two turns of the event loop, in which Ctrl-C is handled. */
+const changesPerTurn = 10_000;
+
+/** Most bytes of a key that an error shows. */
+const shownBytesMax = 200;
+
+/** A snapshot file of etcd that was read. */
+export interface Imported {
+  readonly summary: EtcdSummary;
+  readonly machine: Machine;
+  /** What the machine cannot hold. */
+  readonly auth: { readonly isEnabled: boolean; readonly users: number };
+}
+
+/** Whether a file begins like a snapshot of etcd. False if it cannot be read. */
+export function isEtcdSnapshot(file: string): boolean {
+  let opened: number | null = null;
+  try {
+    opened = fs.openSync(file, 'r');
+    return isBoltFile(opened);
+  } catch {
+    return false;
+  } finally {
+    if (opened !== null) fs.closeSync(opened);
+  }
+}
+
+/** @throws QuorateError when the file is damaged, or its contents are beyond the limits. */
+export async function importEtcd(
+  file: string,
+  reported: Reported,
+  bounds = stateBounds(null) as StateBounds,
+): Promise<Imported> {
+  const opened = fs.openSync(file, 'r');
+  try {
+    const bytes = fs.fstatSync(opened).size;
+    const sha256 = await checkedHash(file, opened, bytes - hashBytes, reported);
+    const names = ['key', 'lease', 'meta', 'auth', 'authUsers'];
+    const reader = new BoltReader(opened, bytes - hashBytes, names);
+    if (!reader.has('key')) throw new WireError('it has no bucket of keys');
+    const auth = authOf(reader);
+    const { machine, revision } = await stateOf(reader, bounds, () => {
+      reported(reader.readBytes, bytes);
+    });
+    return { summary: etcdSummary({ file, bytes, sha256, revision }, machine), machine, auth };
+  } catch (error) {
+    if (![WireError, ProtobufError, StateRowError].some((kind) => error instanceof kind))
+      throw error;
+    const message = `${file} is not a valid snapshot of etcd: ${(error as Error).message}`;
+    throw new QuorateError('DAMAGED', `${message}; take a new one with etcdctl snapshot save`);
+  } finally {
+    fs.closeSync(opened);
+  }
+}
+
+async function checkedHash(
+  file: string,
+  opened: number,
+  length: number,
+  reported: Reported,
+): Promise<string> {
+  // Pages are multiples of 512 bytes.
+  if (length <= 0 || length % 512 !== 0) {
+    throw new WireError('it has no SHA-256 at its end, so it is cut off or from a data folder');
+  }
+  const stored = Buffer.alloc(hashBytes);
+  fs.readSync(opened, stored, 0, hashBytes, length);
+  const hash = await hashOf(file, length, reported);
+  if (!hash.equals(stored)) throw new WireError('its SHA-256 is wrong');
+  return hash.toString('hex');
+}
+
+function authOf(reader: BoltReader): Imported['auth'] {
+  let isEnabled = false;
+  let users = 0;
+  for (const { key, value } of reader.entries('auth')) {
+    if (nameOf(key) === 'authEnabled') isEnabled = value[0] === 1;
+  }
+  for (const _ of reader.entries('authUsers')) users += 1;
+  return { isEnabled, users };
+}
+
+async function stateOf(
+  reader: BoltReader,
+  bounds: StateBounds,
+  progressed: () => void,
+): Promise<{ readonly machine: Machine; readonly revision: number }> {
+  const importing = new MachineImporting();
+  let compacted = 0;
+  for (const { key, value } of reader.entries('meta')) {
+    if (compactionNames.includes(nameOf(key))) compacted = Math.max(compacted, revisionOf(value));
+  }
+  for (const { value } of reader.entries('lease')) {
+    const { ID, TTL } = decode(StoredLease, value);
+    importing.lease(ID, TTL * 1000);
+  }
+  let revision = Math.max(1, compacted);
+  let changes = 0;
+  for (const entry of reader.entries('key')) {
+    const pair = pairOf(entry);
+    revision = Math.max(revision, pair.modRevision);
+    // An entry without a key only raises the revision. A key that is too long is gone by now.
+    if (pair.key.length > 0 && pair.key.length <= keyBytesMax) importing.change(pair);
+    const { heap, total } = importing.weight;
+    if (heap > bounds.heap || total > bounds.total) throw tooMuch(heap > bounds.heap);
+    if (++changes % changesPerTurn > 0) continue;
+    progressed();
+    await nextTurn();
+  }
+  return { machine: importing.finish(revision, compacted, Date.now()), revision };
+}
+
+function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {
+  const modRevision = revisionOf(entry.key);
+  const { key, value, version, lease, ...revisions } = decode(KeyValue, entry.value);
+  if (entry.key.length > positionBytes || key.length === 0) {
+    return { key, value: new Uint8Array(0), createRevision: 0, modRevision, version: 0, lease: 0 };
+  }
+  if (revisions.mod_revision !== modRevision || version < 1 || !Number.isSafeInteger(version)) {
+    throw new WireError(`a key with wrong numbers at revision ${modRevision}`);
+  }
+  if (key.length > keyBytesMax) throw tooLong('key', key, key.length, keyBytesMax);
+  if (value.length > commandBytesMax) {
+    throw tooLong('the value of key', key, value.length, commandBytesMax);
+  }
+  return { key, value, createRevision: revisions.create_revision, modRevision, version, lease };
+}
+
+function nameOf(key: Uint8Array): string {
+  return oneLine(Buffer.from(key.subarray(0, shownBytesMax)).toString(), shownBytesMax);
+}
+
+function tooLong(what: string, key: Uint8Array, bytes: number, bytesMax: number): QuorateError {
+  const shown = `"${nameOf(key)}${key.length > shownBytesMax ? '…' : ''}"`;
+  const message =
+    `${what} ${shown} has ${bytes} bytes, and Quorate allows ${bytesMax}: delete the key in ` +
+    'etcd, run etcdctl compact, and take a new snapshot';
+  return new QuorateError('BAD_REQUEST', message);
+}
+
+function tooMuch(isHeap: boolean): QuorateError {
+  const advice = isHeap
+    ? "Node's heap: raise it with NODE_OPTIONS=--max-old-space-size=MEGABYTES"
+    : 'the memory of this machine: use one with more memory';
+  return new QuorateError('BAD_REQUEST', `the keys do not fit into ${advice}`);
+}

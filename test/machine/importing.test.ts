@@ -1,0 +1,67 @@
+/**
+ * The changes of another store as a machine: how much history stays, and that a snapshot of the
+ * result can be loaded.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { keyHistoryBytesMax, leaseTtlMillisMax } from '../../src/base/limits.js';
+import { MachineImporting } from '../../src/machine/importing.js';
+import type { Machine } from '../../src/machine/machine.js';
+import { MachineRestoring } from '../../src/machine/restoring.js';
+import { text } from './fixtures.js';
+import { stateHash } from './state-hash.js';
+
+/** Revision, key, create revision and version. */
+type Change = readonly [number, string, number, number];
+
+/** The machine after a snapshot. */
+function imported(changes: readonly Change[], { value = text('v'), lease = 0 } = {}): Machine {
+  const importing = new MachineImporting();
+  for (const [modRevision, key, createRevision, version] of changes) {
+    const has = version === 0 ? { value: text(''), lease: 0 } : { value, lease };
+    importing.change({ key: text(key), createRevision, modRevision, version, ...has });
+  }
+  const machine = importing.finish(changes.at(-1)?.[0] ?? 1, 0, 0);
+  const frozen = machine.freeze();
+  const restoring = new MachineRestoring(frozen);
+  for (const row of { [Symbol.iterator]: () => frozen.rows }) restoring.take(row);
+  const restored = restoring.finish();
+  assert.is(stateHash(restored), stateHash(machine));
+  assert.equal(restored.keyChanges.gap, { after: changes.at(-1)?.[0] ?? 1, before: 1e12 });
+  return restored;
+}
+
+const created: Change = [2, 'a', 2, 1];
+
+const histories: readonly (readonly [string, number, ...Change[]])[] = [
+  ['no change', 0],
+  ['a complete history', 0, created, [3, 'a', 2, 2], [4, 'a', 0, 0], [5, 'a', 5, 1]],
+  ['a missing version', 4, created, [4, 'a', 2, 3], [5, 'b', 5, 1]],
+  ['the deletion of an unknown key', 3, created, [3, 'b', 0, 0], [4, 'b', 4, 1]],
+  ['two changes of a key in one revision', 4, created, [3, 'a', 2, 2], [3, 'a', 0, 0]],
+];
+
+for (const [what, revision, ...changes] of histories) {
+  test(`${what}: the history is compacted at ${revision}`, () => {
+    assert.is(imported(changes).keyChanges.compactedRevision, revision);
+  });
+}
+
+test('the newest history stays, as much as fits', () => {
+  const changes = Array.from({ length: 70 }, (_, i): Change => [i + 2, 'a', 2, i + 1]);
+  const machine = imported(changes, { value: new Uint8Array(keyHistoryBytesMax / 64) });
+  assert.is(machine.keyChanges.compactedRevision, 71 - 63);
+});
+
+test('a key whose lease is missing does not expire', () => {
+  const state = imported([created], { lease: 7 }).leases.state(7);
+  assert.equal([state?.ttlMillis, [...(state?.keys ?? [])]], [leaseTtlMillisMax, ['a']]);
+});
+
+test('changes that no store can have are refused', () => {
+  assert.throws(() => imported([[3, 'b', 3, 1], created]), /a change too late/);
+  assert.throws(() => imported([[2, 'a', 3, 1]]), /a key of no revision/);
+});
+
+test.run();
