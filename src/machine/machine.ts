@@ -37,6 +37,7 @@ import { type Kind, kindOf, kinds } from './formats.js';
 import { Groups } from './groups/groups.js';
 import { Idempotency } from './idempotency/idempotency.js';
 import type { ChangeBook } from './keys/key-history.js';
+import type { RetainedKeys } from './keys/key-rows.js';
 import { KeyScan } from './keys/key-scan.js';
 import { KeyTransactions } from './keys/key-transaction.js';
 import { KeyValues } from './keys/key-values.js';
@@ -287,6 +288,11 @@ export class Machine {
 
   /** The changes of keys, for watches. */
   get keyChanges(): ChangeBook {
+    return this.#parts.store;
+  }
+
+  /** All versions of keys. Apply no entry while you read them. */
+  get retainedKeys(): RetainedKeys {
     return this.#parts.store;
   }
 

@@ -4,7 +4,7 @@
  * server/offline/inspect.ts, verify.ts and snapshot.ts.
  */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { examples, readList, readName } from '../base/arguments.js';
 import { type GlobalOptions, printJson, withClient } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
@@ -48,13 +48,19 @@ export function addSnapshot(program: Command): void {
     .option('--stale', 'what the asked server has, without asking the leader')
     .option('--force', 'replace an existing file, when the new one is complete')
     .option('--data <dir>', 'back up this data folder of a stopped server instead', readName)
+    .addOption(
+      new Option('--format <name>', 'etcd: a file from which etcd can start')
+        .choices(['quorate', 'etcd'])
+        .default('quorate'),
+    )
     .addHelpText('after', examples('snapshot save monday.backup', 'snapshot save b -t db2:5555'))
-    .action(async (file: string, { stale, force, data }: SaveFlags, command: Command) => {
+    .action(async (file: string, { stale, force, data, format }: SaveFlags, command: Command) => {
       const options = command.optsWithGlobals<GlobalOptions>();
       const { refuseExisting, saveSnapshot, saveStoppedSnapshot } = await import('./snapshot.js');
       if (force !== true) refuseExisting(file);
-      if (data !== undefined) return saveStoppedSnapshot(file, data, options.json === true);
-      await withClient(options, (context) => saveSnapshot(context, file, stale === true));
+      const order = { file, format };
+      if (data !== undefined) return saveStoppedSnapshot(order, data, options.json === true);
+      await withClient(options, (context) => saveSnapshot(context, order, stale === true));
     });
   snapshot
     .command('verify')
@@ -99,6 +105,7 @@ export function addSnapshot(program: Command): void {
 interface SaveFlags {
   readonly stale?: true;
   readonly force?: true;
+  readonly format: 'quorate' | 'etcd';
   readonly data?: string;
 }
 

@@ -5,7 +5,7 @@
 
 import { existsSync } from 'node:fs';
 import type { EtcdSummary } from '../../server/migration/etcd-file.js';
-import type { BackupSummary } from '../../server/offline/backup.js';
+import type { BackupSummary, Reported } from '../../server/offline/backup.js';
 import type { RestoredCluster, RestoreWords } from '../../server/offline/restore-backup.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
@@ -18,10 +18,16 @@ export function refuseExisting(file: string): void {
   throw new CommandError(`${file} exists: choose another name, or replace it with --force`);
 }
 
+/** The file to write. */
+export interface SaveOrder {
+  readonly file: string;
+  readonly format: 'quorate' | 'etcd';
+}
+
 /** Requests a backup from the connected server, and writes it to a file. */
 export async function saveSnapshot(
   { client, json, timeoutMillis, timeoutMillisEach }: CommandContext,
-  file: string,
+  order: SaveOrder,
   isStale: boolean,
 ): Promise<void> {
   const { saveBackup } = await import('../../server/offline/backup.js');
@@ -30,25 +36,36 @@ export async function saveSnapshot(
   // Must be second: the server that answers now also makes the backup.
   const { cluster, version, self } = await client.status({ timeoutMillis });
   const from = { cluster, server: self.name, version };
-  printSaved(
-    await withProgress('saved', (reported) => saveBackup(file, from, sent, reported)),
-    json,
-  );
+  await saveAs(order, json, (file, reported) => saveBackup(file, from, sent, reported));
 }
 
 /** Writes a backup of a stopped server's data folder. */
 export async function saveStoppedSnapshot(
-  file: string,
+  order: SaveOrder,
   data: string,
   isJson: boolean,
 ): Promise<void> {
   const { saveStopped } = await import('../../server/offline/stopped-backup.js');
-  printSaved(await withProgress('saved', (reported) => saveStopped(file, data, reported)), isJson);
+  await saveAs(order, isJson, (file, reported) => saveStopped(file, data, reported));
 }
 
-function printSaved(summary: BackupSummary, isJson: boolean): void {
-  if (isJson) printJson(summary);
-  else print(`${printable(summary.file)} contains ${summaryText(summary)}`);
+async function saveAs(
+  { file, format }: SaveOrder,
+  isJson: boolean,
+  save: (file: string, reported: Reported) => Promise<BackupSummary>,
+): Promise<void> {
+  const summary = await withProgress('saved', async (reported) => {
+    if (format === 'quorate') return save(file, reported);
+    const { exportEtcd } = await import('../../server/migration/etcd-export.js');
+    return exportEtcd(file, (backup) => save(backup, reported), reported);
+  });
+  if (isJson) return printJson(summary);
+  print(`${printable(file)} contains ${summaryText(summary)}`);
+  if (format === 'quorate') return;
+  print(
+    `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys and ` +
+      'the policy: they are not in the file',
+  );
 }
 
 /** Verifies a whole backup file. */
@@ -96,10 +113,7 @@ function clientsText({ from, revision, replaces }: RestoredCluster): string {
     : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
 }
 
-async function withProgress<T>(
-  what: string,
-  work: (reported: (bytes: number, total: number) => void) => Promise<T>,
-): Promise<T> {
+async function withProgress<T>(what: string, work: (reported: Reported) => Promise<T>): Promise<T> {
   const progress = new Progress(what);
   try {
     return await work((bytes, total) => progress.update(bytes, total === 0 ? null : total));

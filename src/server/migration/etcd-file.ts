@@ -28,6 +28,15 @@ export const compactionNames = ['finishedCompactRev', 'scheduledCompactRev'];
 /** Length of a position without the mark of a deletion, bytes. */
 export const positionBytes = 17;
 
+/** Encodes a position. */
+export function positionOf(revision: number, number: number, isDeletion: boolean): Uint8Array {
+  const bytes = Buffer.alloc(positionBytes + Number(isDeletion), 't');
+  bytes.writeBigInt64BE(BigInt(revision), 0);
+  bytes.write('_', 8);
+  bytes.writeBigInt64BE(BigInt(number), 9);
+  return bytes;
+}
+
 /** The revision in a position. @throws WireError */
 export function revisionOf(position: Uint8Array): number {
   const bytes = Buffer.from(position.buffer, position.byteOffset, position.length);
@@ -56,7 +65,7 @@ export interface EtcdSummary {
   readonly bytes: number;
   readonly sha256: string;
   readonly revision: number;
-  /** The oldest revision that Quorate keeps, or has kept. */
+  /** The oldest revision that can be read after a restore. */
   readonly oldestRevision: number;
   readonly keys: number;
   readonly leases: number;
