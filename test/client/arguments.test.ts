@@ -53,7 +53,7 @@ function errorOf(call: Call, given: readonly unknown[]): unknown {
 
 test('every method of a client is described, its arguments in their order', () => {
   const { prototype } = Client;
-  const internal = ['ask', 'write', 'begin', 'closeConsumers', 'copyLease'];
+  const internal = ['ask', 'write', 'begin', 'closeConsumers', 'copyLease', 'skipRevisions'];
   const others = ['constructor', 'address', 'clusterId', 'close', ...internal];
   const methods: string[] = [];
   for (

@@ -45,6 +45,20 @@ test('keys, streams and leases stay, members and their history go', () => {
   );
 });
 
+test('revisions are skipped once, only forwards, and within a limit', () => {
+  const bench = new Bench();
+  const skip = (revision: number): string => {
+    const reply = bench.apply({ op: 'skipRevisions', revision, tag: null });
+    const { revision: now, keyChanges } = bench.machine;
+    return `${outcome(reply)} ${now} ${keyChanges.compactedRevision}`;
+  };
+  assert.is(skip(500), `compacted ${1e12} ${1e12}`);
+  assert.is(skip(500), `compacted ${1e12} ${1e12}`);
+  bench.put('a', '1');
+  assert.is(skip(600), `compacted ${1e12 + 1} ${1e12}`);
+  assert.is(skip(2 ** 52 + 1), `BAD_REQUEST ${1e12 + 1} ${1e12}`);
+});
+
 test('sessions end: what they ask for is answered by nobody else', () => {
   const bench = new Bench();
   const session = bench.register();

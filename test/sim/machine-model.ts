@@ -275,6 +275,7 @@ export class MachineModel {
       return this.#lease(index, term, command);
     }
     if (command.op === 'deleteGroup') throw new Error('the model cannot delete a group');
+    if (command.op === 'skipRevisions') throw new Error('the model cannot skip revisions');
     if (command.op === 'consume') {
       const outcome = this.groups.consume(index, command);
       if ('done' in outcome) return `${outcome.done} ${index} ${term}`;

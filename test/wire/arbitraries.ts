@@ -87,7 +87,11 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
   }),
   fc.record({ op: fc.constant('changeStream' as const), tag, stream: line, change }),
   fc.record({ op: keyCommandOp, tag }).map(({ op, tag: session }) => ({ ...op, tag: session })),
-  fc.record({ op: fc.constant('compactKeys' as const), tag, revision: counter }),
+  fc.record({
+    op: fc.constantFrom('compactKeys' as const, 'skipRevisions' as const),
+    tag,
+    revision: counter,
+  }),
   leaseCommand(tag),
   fc.record({
     op: fc.constant('setPolicy' as const),

@@ -174,6 +174,14 @@ export abstract class KeyCalls extends StreamCalls {
     });
   }
 
+  /** Continues far above a revision of etcd, for `quorate mirror`. @internal */
+  skipRevisions(revision: number, options?: CallOptions): Promise<CompactResult> {
+    return this.write(() => {
+      const order = { op: 'skipRevisions', revision } as const;
+      return { order, options: takes.compact.options(options), result: wasCompacted };
+    });
+  }
+
   /** Returns changes of keys, revision by revision, until the loop ends. Throws COMPACTED if the
    * next revision was compacted; `hints.expected` is the first available one. Throws OVERLOADED if
    * this client has too many watches. */

@@ -182,8 +182,23 @@ export interface CompactKeysOp {
   readonly revision: number;
 }
 
+/** Continues far above the revision of another store, and compacts all before; nothing happens if
+ * the store is there already. BAD_REQUEST above `revisionSkippedMax` (base/limits). The reply is
+ * `compacted`, with the store's revision. */
+export interface SkipRevisionsOp {
+  readonly op: 'skipRevisions';
+  readonly revision: number;
+}
+
 /** Operations that are also commands. */
-export type KeyCommand = (PutOp | AddOp | DeleteRangeOp | TxnOp | CompactKeysOp) & {
+export type KeyCommand = (
+  | PutOp
+  | AddOp
+  | DeleteRangeOp
+  | TxnOp
+  | CompactKeysOp
+  | SkipRevisionsOp
+) & {
   readonly tag: SessionTag | null;
 };
 

@@ -304,6 +304,7 @@ const commands: CommandFormats<KeyCommand> = {
     body: tagged(txn),
   },
   compactKeys: { code: 13, weight: 'frees', body: record({ tag: sessionTag, revision: u64 }) },
+  skipRevisions: { code: 15, weight: 'frees', body: record({ tag: sessionTag, revision: u64 }) },
 };
 
 /** Whether an operation adds no key and no record, whichever branch is chosen. */

@@ -8,7 +8,7 @@
 import { assert, unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { counterMax, keyAnswerBytesMax, leasesMax } from '../../base/limits.js';
+import { counterMax, keyAnswerBytesMax, leasesMax, revisionSkippedMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
 import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
@@ -30,6 +30,7 @@ import {
   type WriteOp,
 } from '../commands/key-commands.js';
 import { refused, refusedWith } from '../commands/refused.js';
+import { numbersBehind } from '../new-cluster.js';
 import type { KeyRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { keyRows } from './key-rows.js';
@@ -120,6 +121,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
 
   apply(meta: ApplyMeta, command: KeyCommand): Reply {
     if (command.op === 'compactKeys') return this.#compact(meta, command.revision);
+    if (command.op === 'skipRevisions') return this.#skip(meta, command.revision);
     return this.write(meta, command);
   }
 
@@ -178,6 +180,15 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     this.#keys.compact(revision);
     const { index, term } = meta;
     return { kind: 'compacted', revision, index, term };
+  }
+
+  #skip(meta: ApplyMeta, above: number): Reply {
+    if (above > revisionSkippedMax) {
+      return refused(meta, 'BAD_REQUEST', `revision ${above} is above ${revisionSkippedMax}`);
+    }
+    const next = numbersBehind(above);
+    if (next > this.#keys.revision) this.#keys.beginAnew(next);
+    return { kind: 'compacted', revision: this.#keys.revision, index: meta.index, term: meta.term };
   }
 
   // ---- choose the operations ----
