@@ -15,6 +15,7 @@ import { addSecret } from './cluster/secret.js';
 import { addFolders, addSnapshot } from './folder/folder-options.js';
 import { addKeys } from './keys/key-options.js';
 import { addLease, addLock } from './locks/lock-options.js';
+import { addMirror } from './mirror/mirror-command.js';
 import { addGroup, addWork } from './records/group-options.js';
 import { addLog, addStream } from './records/record-options.js';
 import { addDev } from './server/dev.js';
@@ -28,6 +29,7 @@ export function buildProgram(ending: Ending): Command {
   addStart(program, ending);
   addDoctor(program);
   addCommands(program, ending, 'log');
+  addMirror(program);
   addShell(program);
   addCompletion(program);
   addDev(program, ending);

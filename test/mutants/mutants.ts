@@ -23,6 +23,7 @@ import { keyMutants } from './key-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { lockMutants } from './lock-mutants.js';
 import { membershipMutants } from './membership-mutants.js';
+import { migrationMutants } from './migration-mutants.js';
 import type { Mutant } from './mutant.js';
 import { processMutants } from './process-mutants.js';
 import { queueMutants } from './queue-mutants.js';
@@ -50,6 +51,7 @@ export const mutants: readonly Mutant[] = [
   ...streamMutants,
   ...keyMutants,
   ...leaseMutants,
+  ...migrationMutants,
   ...lockMutants,
   ...queueMutants,
   ...watchMutants,

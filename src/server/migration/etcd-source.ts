@@ -1,0 +1,202 @@
+/**
+ * One connection to a running etcd, with the calls that `quorate mirror` needs. They only read.
+ *
+ * Invariant: each call ends within `answerMillis`, and throws only SourceError.
+ */
+
+import * as http2 from 'node:http2';
+import type { LeaseId } from '../../base/lease-id.js';
+import * as messages from '../../front/etcd/etcd-messages.js';
+import {
+  decode,
+  type Fields,
+  type MessageOf,
+  MessageType,
+  ProtobufWriter,
+  string,
+  type ValueOf,
+  type Writable,
+} from '../../grpc/protobuf.js';
+
+/** Time limit of a call. etcd itself gives up after about 7 s, but a large page takes longer. */
+const answerMillis = 30_000;
+
+/** Before each message of gRPC: a byte that marks compression, and the length as u32. */
+const prefixBytes = 5;
+
+const AuthenticateRequest = new MessageType({ name: string(1), password: string(2) });
+const AuthenticateResponse = new MessageType({ token: string(2) });
+
+/** As a key, the lowest one; as the end of a range, "to the last key". */
+export const firstKey = Uint8Array.of(0);
+
+/** Where etcd is, and how to log in. */
+export interface SourceAddress {
+  /** `http://HOST:PORT` or `https://HOST:PORT` */
+  readonly url: string;
+  /** Certificates and the key for TLS, in PEM. */
+  readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
+  readonly user?: { readonly name: string; readonly password: string };
+}
+
+/** A key of etcd. A deletion has version 0. */
+export type SourceKey = ValueOf<typeof messages.KeyValue>;
+
+/** A call failed. The connection must not be used any more. */
+export class SourceError extends Error {
+  override readonly name = 'SourceError';
+
+  /** Whether etcd has compacted the revision that was asked for. */
+  get isCompacted(): boolean {
+    return this.message.endsWith(compacted);
+  }
+}
+
+const compacted = 'required revision has been compacted';
+
+/** See the head of the file. */
+export class EtcdSource {
+  readonly #session: http2.ClientHttp2Session;
+  readonly #writer = new ProtobufWriter();
+  #token: { readonly token?: string } = {};
+
+  constructor({ url, tls }: SourceAddress) {
+    // With Node's default of 64 KiB, a distant etcd would wait most of the time.
+    const windowBytes = 4 * 1024 * 1024;
+    this.#session = http2.connect(url, { ...tls, settings: { initialWindowSize: windowBytes } });
+    this.#session.on('connect', () => this.#session.setLocalWindowSize(2 * windowBytes));
+    // The calls report it.
+    this.#session.on('error', () => undefined);
+  }
+
+  close(): void {
+    this.#session.destroy();
+  }
+
+  async logIn(user: NonNullable<SourceAddress['user']>): Promise<void> {
+    const types = [AuthenticateRequest, AuthenticateResponse] as const;
+    this.#token = await this.#call('Auth/Authenticate', types, user);
+  }
+
+  /** The id of etcd's cluster, and its newest revision. */
+  async head(): Promise<{ readonly cluster: unknown; readonly revision: number }> {
+    const { header } = await this.#range({ key: firstKey });
+    return { cluster: header?.cluster_id, revision: header?.revision ?? 0 };
+  }
+
+  /** At most `limit` keys from `key` on, and the number of all keys from there on. */
+  page(key: Uint8Array, revision: number, limit: number) {
+    return this.#range({ key, range_end: firstKey, revision, limit });
+  }
+
+  async leases(): Promise<readonly LeaseId[]> {
+    const types = [messages.Empty, messages.LeaseLeasesResponse] as const;
+    return (await this.#call('Lease/LeaseLeases', types, {})).leases.map(({ ID }) => ID);
+  }
+
+  /** The full duration of a lease; 0: it has ended. */
+  async leaseSeconds(ID: LeaseId): Promise<number> {
+    const types = [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse] as const;
+    return (await this.#call('Lease/LeaseTimeToLive', types, { ID })).grantedTTL;
+  }
+
+  /** Watches all keys. @returns a function that waits for the next changes: whole revisions. */
+  watch(start_revision: number): () => Promise<readonly SourceKey[]> {
+    const types = [messages.WatchRequest, messages.WatchResponse] as const;
+    const create_request = { key: firstKey, range_end: firstKey, start_revision };
+    const next = this.#open('Watch/Watch', types, { create_request });
+    return async () => {
+      const answers = await next();
+      const end = answers.find(({ canceled }) => canceled);
+      if (end !== undefined) {
+        throw new SourceError(end.compact_revision > 0 ? compacted : end.cancel_reason);
+      }
+      return answers.flatMap(({ events }) => events.flatMap(({ kv }) => kv ?? []));
+    };
+  }
+
+  #range(request: Writable<typeof messages.RangeRequest.fields>) {
+    return this.#call('KV/Range', [messages.RangeRequest, messages.RangeResponse], request);
+  }
+
+  async #call<Q extends Fields, R extends Fields>(
+    method: string,
+    types: readonly [MessageType<Q>, MessageType<R>],
+    request: Writable<Q>,
+  ): Promise<MessageOf<R>> {
+    const next = this.#open(method, types, request);
+    const [answer] = await next();
+    // Node keeps a stream until it is read to its end.
+    await next().catch(() => undefined);
+    return answer as MessageOf<R>;
+  }
+
+  /** Sends a request. @returns a function that waits for one or more answers. */
+  #open<Q extends Fields, R extends Fields>(
+    method: string,
+    [requestType, answerType]: readonly [MessageType<Q>, MessageType<R>],
+    request: Writable<Q>,
+  ): () => Promise<readonly MessageOf<R>[]> {
+    if (this.#session.closed || this.#session.destroyed) throw new SourceError(connectionLost);
+    const stream = this.#session.request({
+      ':method': 'POST',
+      ':path': `/etcdserverpb.${method}`,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+      ...this.#token,
+    });
+    const framed = this.#writer.encode(requestType, request, prefixBytes);
+    new DataView(framed.buffer, framed.byteOffset).setUint32(1, framed.length - prefixBytes);
+    const answers = answersOf(stream);
+    // A proxy would end the watch with its requests.
+    if (method === 'Watch/Watch') stream.write(framed);
+    else stream.end(framed);
+    return async () => {
+      const late = new Error(`no answer within ${answerMillis / 1000} s`);
+      const timer = setTimeout(() => stream.destroy(late), answerMillis);
+      try {
+        return (await answers()).map((bytes) => decode(answerType, bytes));
+      } catch (error) {
+        const { message, cause } = error as Error;
+        throw new SourceError(cause instanceof Error ? cause.message : message);
+      } finally {
+        clearTimeout(timer);
+      }
+    };
+  }
+}
+
+const connectionLost = 'the connection was closed';
+
+/** @returns a function that waits for one or more messages. etcd waits while it is not called. */
+function answersOf(stream: http2.ClientHttp2Stream): () => Promise<readonly Uint8Array[]> {
+  let why = connectionLost;
+  for (const event of ['response', 'trailers']) {
+    stream.on(event, (headers: http2.IncomingHttpHeaders) => {
+      why = String(headers['grpc-message'] || why);
+    });
+  }
+  // The iterator reports it.
+  stream.on('error', () => undefined);
+  const chunks: AsyncIterator<Buffer> = stream[Symbol.asyncIterator]();
+  let rest: Buffer = Buffer.alloc(0);
+  const wanted = (): number => prefixBytes + (rest.length < prefixBytes ? 0 : rest.readUInt32BE(1));
+  return async () => {
+    while (rest.length < wanted()) {
+      const parts = [rest];
+      for (let missing = wanted() - rest.length; missing > 0; ) {
+        const chunk = await chunks.next();
+        if (chunk.done === true) throw new Error(why);
+        parts.push(chunk.value);
+        missing -= chunk.value.length;
+      }
+      rest = Buffer.concat(parts);
+    }
+    const complete: Uint8Array[] = [];
+    for (let end = wanted(); rest.length >= end; end = wanted()) {
+      complete.push(rest.subarray(prefixBytes, end));
+      rest = rest.subarray(end);
+    }
+    return complete;
+  };
+}

@@ -1,0 +1,60 @@
+/**
+ * Mutants of the migration from etcd. Most of their killers need etcd (`make etcd-deps`).
+ */
+
+import type { Mutant } from './mutant.js';
+
+const restored = {
+  file: 'migration/from-etcd.test.ts',
+  test: 'keys, history and leases are those',
+};
+const mirrorTest = 'migration/mirror.test.ts';
+
+/** Rules of the migration, each broken. */
+export const migrationMutants: readonly Mutant[] = [
+  {
+    name: 'migrated-history-begins-with-two-changes-of-a-key',
+    traps: [],
+    file: 'src/machine/keys/key-values.ts',
+    from: '    if (old?.modRevision === modRevision) return modRevision + 1;\n',
+    to: '',
+    killer: { file: 'machine/importing.test.ts', test: 'two changes of a key in one revision' },
+    why: 'after a compaction at that revision, no server can load its snapshot',
+  },
+  {
+    name: 'migrated-watch-from-a-lost-revision',
+    traps: [],
+    file: 'src/replica/watches/key-watches.ts',
+    from: "      if (fault !== null && watch.place === 'queued') lose(watch, fault);\n",
+    to: '',
+    killer: restored,
+    why: 'a cache keeps keys that etcd got after the snapshot',
+  },
+  {
+    name: 'migrated-deletion-at-the-compaction-missed',
+    traps: [],
+    file: 'src/cli/mirror/mirror.ts',
+    from: 'this.#source.watch(this.#applied);',
+    to: 'this.#source.watch(this.#applied + 1);',
+    killer: { file: mirrorTest, test: 'it copies, follows, and survives' },
+    why: 'a key that was deleted in etcd stays in the copy',
+  },
+  {
+    name: 'migrated-leases-not-renewed',
+    traps: [],
+    file: 'src/cli/mirror/mirror.ts',
+    from: 'Promise.race([this.#target.keepAlive(), this.#persist()])',
+    to: 'this.#persist()',
+    killer: { file: mirrorTest, test: 'it renews leases while etcd is down' },
+    why: 'keys expire in the copy while their holders renew them in etcd',
+  },
+  {
+    name: 'migrated-over-a-client-that-has-switched',
+    traps: [],
+    file: 'src/cli/mirror/mirror-target.ts',
+    from: '      if: batch.map(({ key }) => ({ keys: key, modRevision })),\n',
+    to: '',
+    killer: { file: mirrorTest, test: 'it does not overwrite a key' },
+    why: 'a forgotten mirror destroys acknowledged writes',
+  },
+];
