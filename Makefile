@@ -243,12 +243,14 @@ bench-deps: ## Install etcd, ZooKeeper and a JRE for bench-compare, with apt-get
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install etcd, ZooKeeper and a Java runtime: bench-compare starts its own" >&2; fi
 
-etcd-deps: ## Install etcd with apt-get; tests compare their answers with it
-	@if command -v etcd >/dev/null && command -v etcdctl >/dev/null; then echo "etcd is installed"; \
+etcd-deps: ## Install etcd and gRPC for Python with apt-get; tests use them
+	@if command -v etcd >/dev/null && command -v etcdctl >/dev/null && command -v openssl >/dev/null && \
+	  /usr/bin/python3 -c 'import grpc, grpc_tools.protoc' 2>/dev/null; then echo "etcd is installed"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
-	  set -- install -y -q --no-install-recommends etcd-server etcd-client; \
+	  set -- install -y -q --no-install-recommends etcd-server etcd-client openssl \
+	    python3-grpcio python3-grpc-tools python3-protobuf python3-pkg-resources; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
-	else echo "install etcd, or its tests are skipped" >&2; fi
+	else echo "install etcd and gRPC for Python, or their tests are skipped" >&2; fi
 
 check-kubernetes: install-dev ## Validate the manifests with a Kubernetes API, if one is installed
 	@$(NODE_TS) test/deploy/kubernetes.ts
