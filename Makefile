@@ -80,7 +80,7 @@ endef
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps clean lab lab-deps deb executable check-kubernetes
+  bench-deps etcd-deps compat compat-deps clean lab lab-deps deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -131,7 +131,7 @@ soak: ## Run the long suites as a whole, for hours: tests, lab, worlds, mutants,
 	@COUNT=100000 $(NODE_TS) test/etcd/reference.test.ts
 	@$(MAKE) check-package
 	@$(MAKE) compose-test
-	@$(MAKE) check-kubernetes
+	@$(MAKE) compat-deps compat check-kubernetes
 	@$(MAKE) deb
 	@$(MAKE) executable && dist/executable/quorate --version
 
@@ -252,8 +252,24 @@ etcd-deps: ## Install etcd and gRPC for Python with apt-get; tests use them
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install etcd and gRPC for Python, or their tests are skipped" >&2; fi
 
+# Programs from conda-forge. Other users must be able to run them, so they are not in this folder.
+TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools
+compat-deps: ## Install the programs of make compat, with micromamba and apt-get
+	@if [ -e "$(TOOLS)/bin/kube-apiserver" ]; then :; \
+	elif command -v micromamba >/dev/null; then micromamba create -y -q -p "$(TOOLS)" -c conda-forge \
+	  kubernetes-server kubernetes-client traefik coredns postgresql; \
+	else echo "install micromamba, or kube-apiserver, traefik, coredns and postgres" >&2; fi
+	@if command -v patroni >/dev/null; then :; \
+	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
+	  set -- install -y -q --no-install-recommends patroni python3-etcd; \
+	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
+	else echo "install Patroni" >&2; fi
+
+compat: build ## Run Kubernetes, Patroni, Traefik and CoreDNS on Quorate; ONLY=patroni runs one
+	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(call quote_each,$(ONLY))
+
 check-kubernetes: install-dev ## Validate the manifests with a Kubernetes API, if one is installed
-	@$(NODE_TS) test/deploy/kubernetes.ts
+	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/deploy/kubernetes.ts
 
 deb: build ## Build a Debian package: dist/quorate_VERSION_all.deb
 	@docs/deploy/debian/build.sh

@@ -1,0 +1,30 @@
+/**
+ * CoreDNS answers from keys, before and after a failover.
+ */
+
+import { Resolver } from 'node:dns/promises';
+import { writeFileSync } from 'node:fs';
+import { freePort } from '../process/free-port.js';
+import type { Check } from './stage.js';
+
+/** See the head of the file. */
+export const coredns: Check = {
+  needs: ['coredns'],
+  run: async (stage) => {
+    const port = await freePort();
+    const endpoints = stage.addresses.map((address) => `http://${address}`).join(' ');
+    const zone = `test.:${port} {\n bind 127.0.0.1\n etcd {\n endpoint ${endpoints}\n }\n}\n`;
+    writeFileSync(stage.path('Corefile'), zone);
+    stage.start('coredns', ['coredns']);
+    const client = await stage.servers.client();
+    const resolver = new Resolver({ timeout: 1000, tries: 1 });
+    resolver.setServers([`127.0.0.1:${port}`]);
+    const point = async (host: string): Promise<void> => {
+      await client.put('/skydns/test/db', JSON.stringify({ host }));
+      await stage.until(host, async () => (await resolver.resolve4('db.test')).join() === host);
+    };
+    await point('10.0.0.1');
+    await stage.withoutLeader(() => point('10.0.0.2'));
+    return 'a name changed its address after the leader was killed';
+  },
+};

@@ -1,0 +1,85 @@
+/**
+ * Patroni with two PostgreSQL servers. A failover of Quorate must not change the primary, and a
+ * failover of PostgreSQL must work while a server of Quorate is dead.
+ */
+
+import { execFile } from 'node:child_process';
+import * as fs from 'node:fs';
+import { promisify } from 'node:util';
+import * as assert from 'uvu/assert';
+import { freePort } from '../process/free-port.js';
+import type { Check, Stage } from './stage.js';
+
+/** PostgreSQL does not run as root. This is the user `nobody`. */
+const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+
+/** Starts Patroni, which starts PostgreSQL. */
+async function startNode(stage: Stage, name: string) {
+  const [api, port] = [`127.0.0.1:${await freePort()}`, await freePort()];
+  const data = stage.path(name);
+  const settings = {
+    scope: 'shop',
+    name,
+    etcd3: { hosts: stage.addresses },
+    restapi: { listen: api, connect_address: api },
+    bootstrap: {
+      dcs: { ttl: 20, loop_wait: 1, retry_timeout: 5 },
+      pg_hba: ['host all all 127.0.0.1/32 trust', 'host replication all 127.0.0.1/32 trust'],
+    },
+    postgresql: {
+      listen: `127.0.0.1:${port}`,
+      connect_address: `127.0.0.1:${port}`,
+      data_dir: data,
+      pgpass: `${data}.pgpass`,
+      authentication: { superuser: { username: 'admin' }, replication: { username: 'admin' } },
+      parameters: { unix_socket_directories: '', fsync: 'off' },
+    },
+  };
+  fs.writeFileSync(`${data}.yaml`, JSON.stringify(settings));
+  const patroni = stage.start(name, ['patroni', `${data}.yaml`], user);
+  const psql = ['-h', '127.0.0.1', '-p', `${port}`, '-U', 'admin', '-At', 'postgres', '-c'];
+  return {
+    is: async (role: string) => (await fetch(`http://${api}/${role}`)).status === 200,
+    sql: async (text: string) => (await promisify(execFile)('psql', [...psql, text])).stdout,
+    /** As if its machine had failed. */
+    kill: () => {
+      patroni.kill('SIGKILL');
+      process.kill(
+        Number.parseInt(fs.readFileSync(`${data}/postmaster.pid`, 'utf8'), 10),
+        'SIGQUIT',
+      );
+    },
+  };
+}
+
+/** See the head of the file. */
+export const patroni: Check = {
+  needs: ['patroni', 'postgres'],
+  run: async (stage) => {
+    fs.chmodSync(stage.servers.folder, 0o777);
+    const first = await startNode(stage, 'first');
+    await stage.until('a primary', () => first.is('primary'));
+    const second = await startNode(stage, 'second');
+    await first.sql("create table orders as select 'tea' as item");
+    const items = (): Promise<string> => second.sql('select * from orders');
+    await stage.until('a replica', async () => (await items()) === 'tea\n');
+    const client = await stage.servers.client();
+    const holder = await client.get('/service/shop/leader');
+    await stage.withoutLeader(async () => {
+      await first.sql("insert into orders values ('milk')");
+      // The primary reports its new position only while it holds the lock.
+      const status = await client.get('/service/shop/status');
+      await stage.until('a report', async () => {
+        await first.sql('create temporary table busy as select 1');
+        return (await client.get('/service/shop/status'))?.version !== status?.version;
+      });
+      assert.equal(await client.get('/service/shop/leader'), holder, 'the primary has stayed');
+      await stage.until('replication', async () => (await items()) === 'tea\nmilk\n');
+      first.kill();
+      await stage.until('a new primary', () => second.is('primary'));
+      await stage.until('a write', async () => (await second.sql('create table more ()')) !== '');
+    });
+    assert.is(await items(), 'tea\nmilk\n');
+    return 'the primary stayed when the leader was killed, and the replica took over after it';
+  },
+};
