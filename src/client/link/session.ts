@@ -35,6 +35,10 @@ import type { Targets } from './search.js';
 const hangingAttempts = 3;
 const patienceDoublingsMax = 4;
 
+/** After this many attempts without any outcome, only the first open command is sent, until it has
+ * one. Each copy takes an entry of the log, so more copies would keep a slow cluster slow. */
+const fullAttemptsMax = 2;
+
 /** The one session of a client, opened by its first write. */
 export class Session implements CommandOwner {
   readonly #settings: ClientSettings;
@@ -58,6 +62,8 @@ export class Session implements CommandOwner {
   #again: Timer | null = null;
   #failures = 0;
   #hangs = 0;
+  /** How often the first open command was sent since the last outcome. */
+  #attempts = 0;
   /** For each hold, the position of the first command that it holds back; ascending. */
   readonly #holds = new Queue<number>();
   /** The last command in `#sent` that is in doubt. */
@@ -220,13 +226,14 @@ export class Session implements CommandOwner {
       return;
     }
     const nowMillis = this.#clock.monotonicMillis();
-    for (; this.#next < this.#sent.length; this.#next++) {
+    if (this.#next === 0) this.#attempts = this.#sent.length === 0 ? 1 : this.#attempts + 1;
+    const most = this.#attempts > fullAttemptsMax ? 1 : this.#settings.inflightCommandsMax;
+    for (; this.#next < Math.min(this.#sent.length, most); this.#next++) {
       const command = this.#sent.at(this.#next) as SessionCommand;
       if (command.outcome === null) this.#transmit(command, nowMillis);
     }
-    const { inflightCommandsMax, inflightBytesMax } = this.#settings;
-    const hasSpace = (): boolean =>
-      this.#sent.length < inflightCommandsMax && this.#sentBytes < inflightBytesMax;
+    const { inflightBytesMax } = this.#settings;
+    const hasSpace = (): boolean => this.#sent.length < most && this.#sentBytes < inflightBytesMax;
     const firstHeld = this.#holds.at(0) ?? Number.POSITIVE_INFINITY;
     while (hasSpace()) {
       const command = this.#waiting.shift(firstHeld);
@@ -287,6 +294,7 @@ export class Session implements CommandOwner {
     command.outcome = reply;
     this.#failures = 0;
     this.#hangs = 0;
+    this.#attempts = 0;
     this.#error = null;
     this.#link.served();
     for (let head = this.#sent.at(0); head?.outcome; head = this.#sent.at(0)) {
@@ -297,7 +305,7 @@ export class Session implements CommandOwner {
       head.settle(head.outcome);
       if (head.isInDoubt) this.#endDoubts([head]);
     }
-    if (this.#waiting.length > 0) this.#pumpSoon();
+    if (this.#waiting.length > 0 || this.#next < this.#sent.length) this.#pumpSoon();
   }
 
   /** These commands were executed, or never will be. */
