@@ -22,6 +22,31 @@ test('a record that the server will not take fails alone; those behind it go on'
   assert.equal(cluster.texts(), ['before', 'after']);
 });
 
+test('after two attempts without an outcome, only the first open write is repeated', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client({ timeoutMillis: 60_000 });
+  await clock.until(client.put('session', 'open'));
+  let copies = 0;
+  let copiesOfFirst = 0;
+  cluster.fate = (command) => {
+    copies += 1;
+    if (command.op === 'put' && command.value?.[0] === 0x30) copiesOfFirst += 1;
+    return copiesOfFirst <= 7 ? { code: 'LEADER_CHANGED', message: 'lost' } : 'done';
+  };
+  const puts = Array.from({ length: 10 }, (_, number) => client.put('k', `${number}`));
+  assert.is((await clock.until(Promise.all(puts))).at(-1)?.version, 10);
+  // Ten twice, the first one five times in vain, and then each once.
+  assert.is(copies, 35);
+  cluster.fate = () => {
+    copies += 1;
+    return 'mute';
+  };
+  const before = copies;
+  for (let number = 0; number < 10; number++) client.put('k', 'more').catch(() => {});
+  await clock.pass(100);
+  assert.is(copies - before, 10, 'after an outcome, all are sent at once again');
+});
+
 test('what a server said that answered is told beside that the others are down', async () => {
   const { clock, cluster } = world();
   for (const address of three.slice(1)) cluster.kill(address);

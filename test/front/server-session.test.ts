@@ -44,6 +44,8 @@ class World {
   readonly #rng: Rng;
   #sessionId = 0;
   mostUnderWay = 0;
+  /** What the replica was given, and a copy. A log keeps these bytes. */
+  readonly #commands: (readonly [Uint8Array, Buffer])[] = [];
   readonly #underWay: (() => void)[] = [];
 
   constructor(seed: number, possible: readonly Fault[], perThousand: number) {
@@ -81,6 +83,7 @@ class World {
   /** Checks what holds whatever happens. */
   check(about: string): void {
     assert.is(new Set(this.applied).size, this.applied.length, `${about}: applied twice`);
+    for (const [bytes, copy] of this.#commands) assert.ok(copy.equals(bytes), `${about}: changed`);
     let lastSeq = 0;
     for (const [number, outcome] of this.outcomes.entries()) {
       const seq = this.applied.indexOf(number) + 1;
@@ -100,6 +103,7 @@ class World {
       const value = this.#apply(bytes);
       answer({ ok: true, value, entry: value });
     };
+    this.#commands.push([bytes, Buffer.from(bytes)]);
     const fault = this.#draw();
     // Errors may come within the call.
     if (fault === 'STATE_FULL' && this.#rng.below(2) === 0) return fail(fault);

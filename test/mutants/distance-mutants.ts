@@ -25,6 +25,15 @@ export const distanceMutants: readonly Mutant[] = [
     why: 'a leader resigns before the first answer can be there',
   },
   {
+    name: 'all-writes-repeated-for-ever',
+    traps: [],
+    file: 'src/client/link/session.ts',
+    from: 'const fullAttemptsMax = 2;',
+    to: 'const fullAttemptsMax = 2000;',
+    killer: { file: 'client/refusals.test.ts', test: 'after two attempts without an outcome' },
+    why: 'repeats fill the log of a slow cluster as fast as it commits them',
+  },
+  {
     name: 'far-servers-stand-together',
     traps: [],
     file: 'src/raft/election/election.ts',

@@ -74,7 +74,7 @@ async function validate(mutant: Mutant, sound: ReadonlyMap<string, boolean>): Pr
     return { mutant, outcome: 'no proof', by: `test/${file} fails without a mutant` };
   }
   const { code, output } = await runFile(file, mutant);
-  const failed = [...output.matchAll(/^\s*FAIL\s+"(.*)"$/gm)].map((match) => match[1] as string);
+  const failed = [...output.matchAll(/^\s*FAIL[^"]+"(.*)"$/gm)].map((match) => match[1] as string);
   const killer = failed.find((name) => name.includes(test));
   if (code !== 0 && killer !== undefined) {
     const seed = /\bseed (\d+)/.exec(output.slice(output.indexOf(killer)))?.[1];
