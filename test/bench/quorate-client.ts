@@ -5,6 +5,10 @@
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
 import type { ClientOptions, LoadClient } from './load-client.js';
+import { connectEtcd } from './peers/etcd-client.js';
+
+/** With `API=etcd`, Quorate gets the same client as etcd. Processes of loads inherit this. */
+export const usesEtcdApi = process.env['API'] === 'etcd';
 
 interface Library {
   connect(options: ConnectOptions): Promise<Client>;
@@ -14,6 +18,7 @@ const built = new URL('../../dist/index.js', import.meta.url).href;
 
 /** Connects to the leader, or to the first target. */
 export async function connectQuorate(options: ClientOptions): Promise<LoadClient> {
+  if (usesEtcdApi) return connectEtcd(options);
   const { targets, isTied, groupRecordsMax } = options;
   const { connect } = (await import(built)) as Library;
   const client = await connect({

@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { type ServerProcess, Servers, statusAt } from '../process/servers.js';
 import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
-import { connectQuorate } from './quorate-client.js';
+import { connectQuorate, usesEtcdApi } from './quorate-client.js';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;
@@ -96,7 +96,8 @@ export const quorate: Contender = {
   about: () => {
     const file = new URL('../../package.json', import.meta.url);
     const { version } = JSON.parse(readFileSync(file, 'utf8')) as { readonly version: string };
-    return `Quorate ${version}, its defaults, links encrypted, Node ${process.versions.node}`;
+    const links = usesEtcdApi ? "etcd's API without TLS" : 'links encrypted';
+    return `Quorate ${version}, its defaults, ${links}, Node ${process.versions.node}`;
   },
   takes: () => true,
   connect: async () => connectQuorate,
