@@ -4,6 +4,7 @@
 
 import type { Command } from 'commander';
 import { QuorateError } from '../../base/errors.js';
+import { readName } from '../base/arguments.js';
 import type { GlobalOptions } from '../base/context.js';
 import { type Ending, UsageError } from '../base/faults.js';
 
@@ -12,7 +13,11 @@ export function addEtcd(program: Command, ending: Ending): void {
   program
     .command('etcd')
     .description("start a server with etcd's flags and environment variables")
-    .argument('[flags...]', 'such as --name s1 --listen-client-urls http://localhost:2379')
+    .argument(
+      '[flags...]',
+      'such as --name s1 --listen-client-urls http://localhost:2379',
+      readFlag,
+    )
     .allowUnknownOption()
     .addHelpText('after', examples)
     .action(async (words: readonly string[], _options: unknown, command: Command) => {
@@ -28,6 +33,11 @@ export function addEtcd(program: Command, ending: Ending): void {
       const { runServer } = await import('../../server/process/run.js');
       ending.code = await runServer({ ...translation.flags, secretFile }, translation.warnings);
     });
+}
+
+/** An empty word is probably a variable that is not set. */
+function readFlag(word: string, before: readonly string[] = []): readonly string[] {
+  return [...before, readName(word)];
 }
 
 const examples = `
