@@ -24,6 +24,7 @@ class Connection implements Claimant {
   readonly origin: { readonly remoteAddress: string };
   /** Questions that it was asked. */
   readonly questions: number[] = [];
+  isAlive = true;
   /** What else befell it. */
   readonly reported: string[] = [];
 
@@ -59,10 +60,20 @@ function lived(run: string | null): Partial<Handshake> {
   return run === null ? {} : { run: { word: run.padStart(16, '0'), heard: false } };
 }
 
+/** A detector whose new connections answer at once, unless their process has ended. */
+class Answered extends CloneDetector {
+  override arrived(connection: Connection): boolean {
+    const isLetIn = super.arrived(connection);
+    const question = connection.questions.at(-1);
+    if (question !== undefined && connection.isAlive) this.answered(connection, question);
+    return isLetIn;
+  }
+}
+
 /** A watch, and what it reports to its owner. */
 function watched(): { watch: CloneDetector; reported: string[] } {
   const reported: string[] = [];
-  const watch = new CloneDetector({
+  const watch = new Answered({
     asked: () => reported.push('asked'),
     proved: (reason) => reported.push(reason),
   });
@@ -141,6 +152,18 @@ test('an answer proves two runs; the later one, to whom nobody listened, is refu
   assert.equal(reported, ['asked', twice]);
   watch.ended(joiningServer);
   assert.ok(watch.arrived(new Connection('1')), 'the one that was there goes on');
+});
+
+test('a delayed handshake of a process that has ended proves nothing', () => {
+  const { watch, reported } = watched();
+  const [running, delayed] = [new Connection('1'), new Connection('2').becomesHeard()];
+  delayed.isAlive = false;
+  watch.arrived(running);
+  watch.arrived(delayed);
+  watch.answered(running, 1);
+  assert.equal([running.reported, delayed.reported, reported], [[], [], ['asked']]);
+  watch.answered(delayed, 1);
+  assert.equal(reported, ['asked', twice], 'its answer does, in whatever order they come');
 });
 
 test('of two to whom someone listened neither is heard', () => {
@@ -227,6 +250,8 @@ test('a connection of the previous run that came later is asked too', () => {
   watch.ended(old);
   assert.equal([joiningServer.reported, spare.questions], [[], [2]]);
   watch.answered(spare, 2);
+  assert.equal(joiningServer.reported, [], 'its own answer is older than that connection');
+  watch.answered(joiningServer, 2);
   assert.is(joiningServer.reported.length, 1);
 });
 
@@ -238,8 +263,9 @@ test('of three lives the waiting ones come in one at a time', () => {
   watch.arrived(third);
   watch.ended(old);
   assert.equal([second.reported, third.reported], [['let in'], []]);
-  assert.equal(second.questions, [3]);
+  assert.equal(second.questions, [1, 3]);
   watch.answered(second, 3);
+  watch.answered(third, 3);
   assert.is(third.reported.length, 1);
 });
 

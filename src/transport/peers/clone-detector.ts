@@ -5,9 +5,10 @@
  *
  *  1. A connection sends a handshake of another run than the admitted one. It has to wait: its
  *     handshake is not checked, so it is not up, and none of its frames are accepted.
- *  2. Each connection of the admitted run is asked a numbered question.
+ *  2. Each connection of the admitted run is asked a numbered question, and so is the new one.
  *  3. If all of them end, closed or silent for too long, it was a restart: the new run is admitted.
- *  4. If one answers, both are alive: it answered after the new process had sent its handshake.
+ *  4. If one answers, and the new one too, both runs are alive. One answer is not enough: the
+ *     handshake that came last may be a delayed one of the process that has ended.
  *
  * Then the new process is refused. If it reported that it never had a link, it is certainly the
  * later one and has promised nothing to anyone, so the old process continues. Otherwise nobody can
@@ -51,6 +52,10 @@ interface Waiting {
   readonly connection: Claimant;
   /** The rivals asked because of it, with the number of the question. */
   readonly asked: Map<Claimant, number>;
+  /** The rivals that have answered it. */
+  readonly alive: Set<Claimant>;
+  /** The last question that the waiting connection itself has answered. */
+  answered: number;
 }
 
 interface ErrorInfo {
@@ -94,7 +99,7 @@ export class CloneDetector {
       this.#letIn.add(connection);
       return true;
     }
-    const waiting: Waiting = { connection, asked: new Map() };
+    const waiting: Waiting = { connection, asked: new Map(), alive: new Set(), answered: 0 };
     this.#waiting.push(waiting);
     this.#events.asked();
     this.#ask(waiting);
@@ -103,13 +108,18 @@ export class CloneDetector {
 
   /** The process at the other end of `connection` answered a question. */
   answered(connection: Claimant, question: number): void {
-    if (!this.#letIn.has(connection)) return;
-    const proved = this.#waiting.filter(({ connection: newer, asked }) => {
+    const proved: [rival: Claimant, newer: Claimant][] = [];
+    for (const waiting of this.#waiting) {
+      const { connection: newer, asked, alive } = waiting;
+      if (connection === newer) waiting.answered = question;
       // The answer to an earlier question may have been sent before the new process started.
-      const own = asked.get(connection);
-      return own !== undefined && question >= own && isRival(connection, newer);
-    });
-    for (const { connection: newer } of proved) this.#proved(connection, newer);
+      else if (question >= (asked.get(connection) ?? Number.NaN)) alive.add(connection);
+      const rival = this.#rivals(newer).find((each) => {
+        return alive.has(each) && waiting.answered >= (asked.get(each) as number);
+      });
+      if (rival !== undefined) proved.push([rival, newer]);
+    }
+    for (const [rival, newer] of proved) this.#proved(rival, newer);
     this.#settle();
   }
 
@@ -141,6 +151,7 @@ export class CloneDetector {
       asked.set(rival, this.#question);
       rival.ask(this.#question);
     }
+    connection.ask(this.#question);
   }
 
   /** Admits connections that have no rival left. Each may be a rival of the next. */
