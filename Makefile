@@ -235,14 +235,15 @@ bench-profile: build ## Where the CPU time of an operation goes; OPERATION=get O
 	@exec $(NODE_TS) test/bench/profile.ts
 
 # Where one cannot be installed, `make bench-compare` says so and measures the rest.
-bench-deps: ## Install etcd, ZooKeeper and a JRE for bench-compare, with apt-get
-	@if command -v etcd >/dev/null && command -v java >/dev/null && \
-	  [ -e /usr/share/java/zookeeper.jar ]; then echo "bench-compare has all it needs"; \
+bench-deps: etcd-deps ## Install etcd, ZooKeeper and a JRE for bench-compare, with apt-get
+	@if command -v java >/dev/null && [ -e /usr/share/java/zookeeper.jar ]; then echo "bench-compare has all it needs"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
-	  set -- install -y -q --no-install-recommends etcd-server zookeeper default-jre-headless; \
+	  set -- install -y -q --no-install-recommends zookeeper default-jre-headless; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
-	else echo "install etcd, ZooKeeper and a Java runtime: bench-compare starts its own" >&2; fi
+	else echo "install ZooKeeper and a Java runtime: bench-compare starts its own" >&2; fi
 
+# Debian 12 has etcd 3.4, so the programs of a newer Debian are unpacked. Tests prefer them.
+NEWER_ETCD = $(HOME)/.cache/quorate/etcd
 etcd-deps: ## Install etcd and gRPC for Python with apt-get; tests use them
 	@if command -v etcd >/dev/null && command -v etcdctl >/dev/null && command -v openssl >/dev/null && \
 	  /usr/bin/python3 -c 'import grpc, grpc_tools.protoc' 2>/dev/null; then echo "etcd is installed"; \
@@ -251,6 +252,8 @@ etcd-deps: ## Install etcd and gRPC for Python with apt-get; tests use them
 	    python3-grpcio python3-grpc-tools python3-protobuf python3-pkg-resources; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install etcd and gRPC for Python, or their tests are skipped" >&2; fi
+	@[ -x "$(NEWER_ETCD)/etcdutl" ] || test/etcd/install-etcd.sh forky "$(NEWER_ETCD)" || \
+	  test/etcd/install-etcd.sh trixie "$(NEWER_ETCD)" || echo "tests use the etcd on the PATH" >&2
 
 # Programs from conda-forge. Other users must be able to run them, so they are not in this folder.
 TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools

@@ -7,9 +7,10 @@ import { once } from 'node:events';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import { freePort } from '../process/free-port.js';
+import { etcdProgram } from './etcd-programs.js';
 
-function isInstalled(program: string, word: string): boolean {
-  if (spawnSync(program, [word]).status === 0) return true;
+function isInstalled(program: 'etcd' | 'etcdctl', word: string): boolean {
+  if (spawnSync(etcdProgram(program), [word]).status === 0) return true;
   console.warn(`skipped: ${program} is not installed (make etcd-deps)`);
   return false;
 }
@@ -20,7 +21,14 @@ export const testWithEtcd =
 
 /** Runs `etcdctl`. @returns what it printed. */
 export async function etcdctl(...words: string[]): Promise<string> {
-  return (await promisify(execFile)('etcdctl', words, { timeout: 60_000 })).stdout;
+  return (await promisify(execFile)(etcdProgram('etcdctl'), words, { timeout: 60_000 })).stdout;
+}
+
+/** Runs `etcdutl`. Before etcd 3.5, `etcdctl` had its commands. @returns what it printed. */
+export async function etcdutl(...words: string[]): Promise<string> {
+  const program = etcdProgram('etcdutl');
+  if (spawnSync(program, ['version']).status !== 0) return etcdctl(...words);
+  return (await promisify(execFile)(program, words, { timeout: 60_000 })).stdout;
 }
 
 /** A cluster of one etcd. It is killed at the end of an `await using` block. */
@@ -55,7 +63,7 @@ export class RealEtcd {
 
   /** Starts it again, with the same address. */
   async start(): Promise<void> {
-    const etcd = spawn('etcd', this.#words, { stdio: ['ignore', 'ignore', 'pipe'] });
+    const etcd = spawn(etcdProgram('etcd'), this.#words, { stdio: ['ignore', 'ignore', 'pipe'] });
     this.#process = etcd;
     await new Promise<void>((resolve, reject) => {
       let log = '';

@@ -7,7 +7,7 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createServer } from '../../src/server/embed.js';
-import { etcdctl, RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
+import { etcdutl, RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { quorate } from '../process/commands.js';
 import { withFolder } from '../server/with-folder.js';
 import { Contents } from './contents.js';
@@ -21,8 +21,8 @@ async function run(...words: string[]): Promise<string> {
 
 async function etcdFrom(file: string): Promise<RealEtcd> {
   // This checks the structure of the file.
-  await etcdctl('snapshot', 'status', file);
-  await etcdctl('snapshot', 'restore', file, '--data-dir', `${file}.etcd`);
+  await etcdutl('snapshot', 'status', file);
+  await etcdutl('snapshot', 'restore', file, '--data-dir', `${file}.etcd`);
   return RealEtcd.start(`${file}.etcd`);
 }
 

@@ -6,6 +6,7 @@
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
+import { etcdProgram } from '../../etcd/etcd-programs.js';
 import { freePort } from '../../process/free-port.js';
 import {
   type Cluster,
@@ -45,7 +46,7 @@ class EtcdServer implements ClusterServer {
     };
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     fs.mkdirSync(folder, { recursive: true });
-    this.program = new PeerProgram(folder, ['etcd', ...args]);
+    this.program = new PeerProgram(folder, [etcdProgram('etcd'), ...args]);
   }
 
   get pid(): number {
@@ -137,13 +138,13 @@ async function placeOf(number: number): Promise<Place> {
   return { name: `etcd${number}`, client: `127.0.0.1:${client}`, peer: `127.0.0.1:${peer}` };
 }
 
-/** etcd, as the system has it installed. */
+/** The etcd of `make etcd-deps`, or else the one on the PATH. */
 export const etcd: Contender = {
   system: 'etcd',
   name: 'etcd',
   about: () => {
     try {
-      const said = execFileSync('etcd', ['--version'], { encoding: 'utf8' });
+      const said = execFileSync(etcdProgram('etcd'), ['--version'], { encoding: 'utf8' });
       const version = /etcd Version: (\S+)/.exec(said)?.[1] ?? 'unknown';
       return `etcd ${version}, its defaults, no TLS`;
     } catch {
