@@ -89,5 +89,6 @@ export function drawsOf(seed: number): SwarmDraws {
     restores: stream(seed, 36),
     disks: stream(seed, 38),
     queues: stream(seed, 40),
+    etcd: stream(seed, 42),
   };
 }

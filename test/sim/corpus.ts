@@ -12,6 +12,7 @@ import {
   compactionClass,
   departureClasses,
   directedClasses,
+  etcdClass,
   type FaultClass,
   jobsClass,
   leasesClass,
@@ -55,6 +56,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'clusters', classes: [unknownPeersClass, restoreClass] },
   { word: 'disks', classes: [lostDiskClass] },
   { word: 'jobs', classes: [jobsClass] },
+  { word: 'etcd', classes: [etcdClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

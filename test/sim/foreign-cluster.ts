@@ -46,7 +46,7 @@ export class ForeignCluster {
 
   #accepted(end: ConnectionEnd, purpose: Purpose, address: string): void {
     const { network } = this.#world;
-    if (purpose === 'peer') return network.close(end, 'another cluster');
+    if (purpose !== 'client') return network.close(end, 'another cluster');
     this.clients += 1;
     const names = { clientId: 'client', address };
     const stream = new SimClientStream(end, names, { bytesMax: queueBytesMax, network });

@@ -49,8 +49,11 @@ export interface Announcer extends Party {
 /** One mDNS datagram in this many is lost, per direction. */
 const datagramsLostEvery = 5;
 
+/** A protocol for clients besides the native one (sim-fronts.ts). */
+export type Protocol = 'etcd';
+
 /** Whether a connection is between servers, or between a client and a server. */
-export type Purpose = 'peer' | 'client';
+export type Purpose = 'peer' | 'client' | Protocol;
 
 /** One publication in this many is lost: the topic guarantees nothing. */
 const publicationsLostEvery = 10;
@@ -229,7 +232,8 @@ export class Network {
       scheduler.at(reach, listener.process, () => {
         if (this.isBlocked(from.host, listener.host)) return again();
         if (this.isBlocked(listener.host, from.host)) return again();
-        const made = new Connection(from, listener, silenceMillis[purpose] + this.#rng.below(250));
+        const silence = purpose === 'peer' ? silenceMillis.peer : silenceMillis.client;
+        const made = new Connection(from, listener, silence + this.#rng.below(250));
         this.#connections.add(made);
         made.far.lastArrivalMillis = scheduler.nowMillis + this.latency();
         scheduler.at(made.far.lastArrivalMillis, from.process, () => {

@@ -39,6 +39,7 @@ import type { ServerEvents } from './server-events.js';
 import type { Shadow } from './shadow.js';
 import { type BootstrapHabits, bootstrappedAlone, clusterName } from './sim-bootstrap.js';
 import type { SimDisk } from './sim-disk.js';
+import { SimFronts } from './sim-fronts.js';
 import type { SimProcess } from './sim-process.js';
 import { simSigner } from './sim-signer.js';
 import {
@@ -107,7 +108,7 @@ export class SimServer {
   replica: Replica | null = null;
   readonly #plan: ServerPlan;
   readonly #deps: ServerDeps;
-  #front: NativeFront | null = null;
+  #fronts: readonly Pick<NativeFront, 'leave'>[] = [];
   #identity: Identity | null = null;
   /** Whether the identity is on disk. */
   #isKept = false;
@@ -145,7 +146,7 @@ export class SimServer {
       if (isOver) return;
       isOver = true;
       late.cancel();
-      this.#front?.leave();
+      for (const front of this.#fronts) front.leave();
       replica.stop().then(
         () => this.#deps.events.ended('stopped', 'stopped'),
         (error: unknown) => this.#fail(String(error)),
@@ -196,6 +197,7 @@ export class SimServer {
       hasMdns: this.#plan.hasMdns === true,
       tellsRun: swarm.faults.has(livesClass),
       secondRun: () => this.#deps.events.secondRun(),
+      foreignClient: (protocol, end) => others.accept(protocol, end),
     });
     const clock = process;
     const { incarnation } = identity;
@@ -237,7 +239,8 @@ export class SimServer {
     );
     const front = new NativeFront({}, { clock, log });
     front.serve(replica);
-    this.#front = front;
+    const others = new SimFronts(swarm.faults, replica, this.#deps);
+    this.#fronts = [front, others];
     this.replica = replica;
     const go = (member: Parameters<Replica['start']>[0]): void => {
       this.isStarting = false;

@@ -18,7 +18,7 @@ import type {
 import { GossipCount } from '../../src/transport/discovery/gossip-count.js';
 import { CloneDetector } from '../../src/transport/peers/clone-detector.js';
 import type { ConnectionEnd, Party } from './connection.js';
-import type { Announcer, Listener, Network, Purpose } from './network.js';
+import type { Announcer, Listener, Network, Protocol, Purpose } from './network.js';
 import { PeerEnd, type PeerEndOwner } from './peer-end.js';
 import { SimClientStream } from './sim-client-stream.js';
 
@@ -55,6 +55,8 @@ export interface SimTransportDeps extends Party {
   readonly hasMdns?: boolean;
   /** Called when a handshake comes from another process than the linked one. @default none */
   readonly secondRun?: () => void;
+  /** Accepts a client of another protocol. @default no such client connects */
+  readonly foreignClient?: (protocol: Protocol, end: ConnectionEnd) => void;
 }
 
 interface Kept {
@@ -261,6 +263,7 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
 
   accepted(made: ConnectionEnd, purpose: Purpose, from: string): void {
     if (purpose === 'peer') this.#newEnd(made, false, from);
+    else if (purpose !== 'client') this.#deps.foreignClient?.(purpose, made);
     else {
       const options = { bytesMax: this.habits.queueBytesMax, network: this.network };
       const stream = new SimClientStream(made, { clientId: from, address: from }, options);

@@ -9,7 +9,7 @@
  * (1/2), wrong clocks (1/2). Also for 1/3 each: failing links, longer links, members that leave,
  * stay down for long or lose their disks, clients that can reach another cluster, a restore at the
  * end. Servers that send their run in handshakes, and overlapping network faults, are always on
- * unless turned off. A quarter of the worlds have a job queue.
+ * unless turned off. A quarter of the worlds have a job queue, and a quarter serve etcd's API.
  */
 
 import type { Rng } from '../../src/base/rng.js';
@@ -114,6 +114,9 @@ export const lostDiskClass = 'lostdisk';
 /** Not a fault: programs use a queue and idempotency keys (queue-work.ts). */
 export const jobsClass = 'jobs';
 
+/** Not a fault: servers serve etcd's API, and clients use it. */
+export const etcdClass = 'etcd';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -137,6 +140,7 @@ export const faultClasses = [
   restoreClass,
   lostDiskClass,
   jobsClass,
+  etcdClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -226,6 +230,7 @@ export interface SwarmDraws {
   readonly restores: Rng;
   readonly disks: Rng;
   readonly queues: Rng;
+  readonly etcd: Rng;
 }
 
 /** Draws the blind kinds, and in two of three worlds directed ones. */
@@ -280,6 +285,7 @@ export function drawSwarm(
   isOn(restoreClass, draws.restores, 3);
   isOn(lostDiskClass, draws.disks, 3);
   isOn(jobsClass, draws.queues, 4);
+  isOn(etcdClass, draws.etcd, 4);
   const servers = isTogether ? bootstrapped.servers : (given.servers ?? drawn);
   // With compaction, a changed state that is not detected yet could spread in a snapshot.
   const isCompacted = !areCompared && !given.without.has(compactionClass);

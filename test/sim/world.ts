@@ -255,13 +255,14 @@ export class World {
         host?.isCutShort === true;
       const isWrong =
         event === 'unreadable message dropped' ||
+        event === 'a request could not be answered' ||
         (event === 'snapshot skipped' && !mayBePassedOver);
       if (!isWrong) return;
       this.checkers.check(() => {
         throw new Violation(`${name}: ${event} ${JSON.stringify(fields)}`);
       });
     };
-    return { error: say, warn, info: say, debug };
+    return { error: warn, warn, info: say, debug };
   }
 
   /** Starts servers and clients. */

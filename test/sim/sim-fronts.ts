@@ -1,0 +1,81 @@
+/**
+ * The real front ends that a simulated server has besides the native one. Each reads the bytes of a
+ * socket (sim-socket.ts). A client reaches one by `network.dial`, with the protocol as the purpose.
+ *
+ * A protocol has the name of its kind in swarm.ts. Only worlds of that kind have the front end, so
+ * all others are unaffected. To add a protocol, add its kind and a row to `fronts`.
+ */
+
+import { createHash } from 'node:crypto';
+import type { Socket } from 'node:net';
+import type { Log } from '../../src/base/log.js';
+import { Rng } from '../../src/base/rng.js';
+import type { Front } from '../../src/front/base/front.js';
+import { etcdApi } from '../../src/front/etcd/etcd-api.js';
+import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
+import type { ReplicaApi } from '../../src/replica/api.js';
+import type { ConnectionEnd } from './connection.js';
+import type { Network, Protocol } from './network.js';
+import type { SimProcess } from './sim-process.js';
+import { SimSocket } from './sim-socket.js';
+import type { FaultClass } from './swarm.js';
+
+/** What a front end gets from its server. */
+export interface FrontDeps {
+  readonly process: SimProcess;
+  readonly network: Network;
+  readonly log: Log;
+}
+
+/** A front end, and how it accepts a connection. */
+interface Hosted {
+  readonly front: Front;
+  readonly accept: (socket: Socket) => void;
+}
+
+const fronts: Readonly<Record<Protocol, (deps: FrontDeps) => Hosted>> = { etcd: etcdFront };
+
+/** These front ends of one run of a server. */
+export class SimFronts {
+  readonly #network: Network;
+  readonly #hosted = new Map<string, Hosted>();
+
+  constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
+    this.#network = deps.network;
+    for (const [protocol, create] of Object.entries(fronts)) {
+      if (!kinds.has(protocol as Protocol)) continue;
+      const hosted = create(deps);
+      hosted.front.serve(replica);
+      this.#hosted.set(protocol, hosted);
+    }
+  }
+
+  accept(protocol: Protocol, end: ConnectionEnd): void {
+    const socket = new SimSocket(end, this.#network);
+    (this.#hosted.get(protocol) as Hosted).accept(socket as unknown as Socket);
+  }
+
+  /** See `Front.leave`. */
+  leave(): void {
+    for (const { front } of this.#hosted.values()) front.leave();
+  }
+}
+
+function etcdFront({ process: clock, log }: FrontDeps): Hosted {
+  const rng = new Rng(clock.number);
+  const options = {
+    hash: (text: string) => createHash('sha256').update(text).digest(),
+    random: () => rng.uint32(),
+    progressMillis: 700,
+  };
+  const front = new GrpcFront({
+    clock,
+    log,
+    hostNames: [],
+    apis: (backend) => [etcdApi(backend, options)],
+  });
+  return {
+    front,
+    accept: (socket) => front.accept(socket, { isOnThisHost: false, usesTls: false }),
+  };
+}
