@@ -16,12 +16,12 @@ function minutesOf(environment: Readonly<Record<string, string>>): number {
   return planOf(readRoundOptions(new Settings(environment)), contenders).seconds / 60;
 }
 
-test('everything, as it is without settings, fits into 28 minutes', () => {
-  assert.ok(minutesOf({}) < 28, `${minutesOf({})} minutes`);
+test('everything, as it is without settings, fits into 35 minutes', () => {
+  assert.ok(minutesOf({}) < 35, `${minutesOf({})} minutes`);
 });
 
 test('the parts together take as long as everything', () => {
-  const parts = ['writes,reads', 'memory', 'sizes', 'joins', 'failover'];
+  const parts = ['writes,reads,spread', 'memory', 'keys', 'sizes', 'joins', 'failover'];
   const sum = parts.reduce((minutes, part) => minutes + minutesOf({ ONLY: part }), 0);
   assert.ok(Math.abs(sum - minutesOf({})) < 0.001, `${sum} and ${minutesOf({})}`);
 });

@@ -3,7 +3,7 @@
  * every cluster, load and kill that it is to have, each with its time.
  */
 
-import { loadsOf, otherSizes, type Part, parts, sizeLoads } from './compare-points.js';
+import { loadsOfParts, otherSizes, type Part, parts, sizeLoads } from './compare-points.js';
 import type { RoundOptions } from './compare-rounds.js';
 import type { Contender } from './peers/cluster.js';
 import type { Settings } from './settings.js';
@@ -42,10 +42,7 @@ export function planOf(
 ): { readonly loads: number; readonly seconds: number } {
   const { rounds } = options;
   const isWanted = (part: Part): boolean => options.parts.includes(part);
-  const points = [
-    ...(isWanted('writes') ? loadsOf.writes : []),
-    ...(isWanted('reads') ? loadsOf.reads : []),
-  ];
+  const points = loadsOfParts(options.parts);
   let [loads, seconds] = [0, 0];
   for (const { takes } of contenders) {
     const taken = points.filter(({ operation }) => takes(operation)).length;
@@ -57,6 +54,7 @@ export function planOf(
       seconds += rounds * (perCluster + (killed + stopped) * perKill);
     }
     if (isWanted('memory') && takes('join')) seconds += perCluster + perMillionAppends;
+    if (isWanted('keys') && takes('fill')) seconds += perCluster + perMillionAppends;
     if (isWanted('sizes') && takes('join')) {
       seconds += rounds * otherSizes.length * (perCluster + 2 * perWarmUp);
       loads += rounds * otherSizes.length * sizeLoads.length;

@@ -7,10 +7,19 @@
 import { type Point, pressureOf } from './points.js';
 
 /** Parts that can be asked for alone. */
-export type Part = 'writes' | 'reads' | 'memory' | 'sizes' | 'joins' | 'failover';
+export type Part = (typeof parts)[number];
 
 /** Every part, in the order in which they are measured. */
-export const parts: readonly Part[] = ['writes', 'reads', 'memory', 'sizes', 'joins', 'failover'];
+export const parts = [
+  'writes',
+  'reads',
+  'spread',
+  'memory',
+  'keys',
+  'sizes',
+  'joins',
+  'failover',
+] as const;
 
 type Load = Pick<Point, 'name' | 'operation' | 'outstanding'> & Partial<Point>;
 
@@ -26,8 +35,18 @@ const appendsOfEight = appends
   .filter(({ outstanding }) => outstanding >= 8)
   .map((point): Point => ({ ...point, clients: 8 }));
 
+/** A load whose clients are spread evenly over the servers. */
+function spread(
+  name: string,
+  operation: Load['operation'],
+  outstanding: number,
+  clients = 3,
+): Point {
+  return pointOf({ name: `${name}, spread`, operation, outstanding, clients, isSpread: true });
+}
+
 /** Loads on three servers. */
-export const loadsOf: Readonly<Record<'writes' | 'reads', readonly Point[]>> = {
+const loadsOf: Readonly<Partial<Record<Part, readonly Point[]>>> = {
   writes: [
     ...appends,
     ...appendsOfEight,
@@ -54,7 +73,19 @@ export const loadsOf: Readonly<Record<'writes' | 'reads', readonly Point[]>> = {
     }),
     pointOf({ name: '9 reads to 1 put', operation: 'mixed', outstanding: 64 }),
   ],
+  spread: [
+    ...[1, 64, 256].map((outstanding) => spread('put', 'put', outstanding)),
+    spread('put', 'put', 1000, 100),
+    ...[1, 64, 256].map((outstanding) => spread('read, linearizable', 'get', outstanding)),
+    spread('range of 10,000 keys', 'list', 1),
+    ...[3, 1000].map((clients) => spread('event to 1,000 watchers', 'notify', 1, clients)),
+  ],
 };
+
+/** The loads on three servers that belong to these parts. */
+export function loadsOfParts(wanted: readonly Part[]): readonly Point[] {
+  return parts.filter((part) => wanted.includes(part)).flatMap((part) => loadsOf[part] ?? []);
+}
 
 /** Other sizes of a cluster, and the loads on each; the skeleton has three servers, always. */
 export const otherSizes = [5, 7] as const;
@@ -75,7 +106,8 @@ export const memoryLoad: Point = pointOf({
   outstanding: 1024,
   clients: 8,
 });
-export const memoryAppends = 1_000_000;
+export const keysLoad: Point = spread('before memory is looked at', 'fill', 1024, 9);
+export const memoryOperations = 1_000_000;
 
 /** What is in the log before a server joins. */
 export const joinLoad: Point = pointOf({

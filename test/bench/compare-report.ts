@@ -113,6 +113,7 @@ const factRows: readonly (readonly [name: string, fact: keyof Facts, unit: strin
   ['leader stopped: longest gap between writes', 'handOverMillis', 'ms'],
   ['memory of a server, new', 'memoryNew', 'MiB'],
   ['memory of a server, after 1,000,000 appends', 'memoryAfter', 'MiB'],
+  ['memory of a server with 1,000,000 keys', 'memoryKeys', 'MiB'],
   ['CPU of all servers without a load', 'idleCores', '% of a core'],
 ];
 

@@ -8,9 +8,10 @@ import type { Scene } from '../demo/scene.js';
 import { lossesOf } from './compare-plan.js';
 import {
   joinLoad,
-  loadsOf,
-  memoryAppends,
+  keysLoad,
+  loadsOfParts,
   memoryLoad,
+  memoryOperations,
   otherSizes,
   type Part,
   sizeLoads,
@@ -48,9 +49,10 @@ export interface Facts {
   readonly killMillis: number[];
   /** The longest time without an acknowledgement around a clean stop of the leader. */
   readonly handOverMillis: number[];
-  /** Of one server, mean of all, MiB; new and after a million appends. */
+  /** Of one server, mean of all, MiB; new, after a million appends, and with a million keys. */
   readonly memoryNew: number[];
   readonly memoryAfter: number[];
+  readonly memoryKeys: number[];
   /** CPU of all servers together without a load, share of one core. */
   readonly idleCores: number[];
 }
@@ -93,15 +95,15 @@ export class CompareRounds {
   async round(contenders: readonly Contender[], first: number): Promise<void> {
     const { parts } = this.#options;
     const turned = contenders.map((_, n) => contenders[(n + first) % contenders.length]);
-    const points = [
-      ...(parts.includes('writes') ? loadsOf.writes : []),
-      ...(parts.includes('reads') ? loadsOf.reads : []),
-    ];
+    const points = loadsOfParts(parts);
     for (const contender of turned as readonly Contender[]) {
       if (points.length > 0) await this.#with(contender, 3, (b) => this.#loads(b, points));
       // Once: the peers take a minute for it each. The skeleton keeps nothing in memory.
       if (parts.includes('memory') && first === 0 && contender.takes('join')) {
-        await this.#with(contender, 3, (b) => this.#memory(b));
+        await this.#with(contender, 3, (b) => this.#memory(b, memoryLoad, 'memoryAfter'));
+      }
+      if (parts.includes('keys') && first === 0 && contender.takes('fill')) {
+        await this.#with(contender, 3, (b) => this.#memory(b, keysLoad, 'memoryKeys'));
       }
       const isWanted = (part: Part, work: 'join' | 'failover'): boolean =>
         parts.includes(part) && contender.takes(work);
@@ -166,18 +168,18 @@ export class CompareRounds {
     }
   }
 
-  async #memory(bench: Bench): Promise<void> {
+  async #memory(bench: Bench, load: Point, fact: 'memoryAfter' | 'memoryKeys'): Promise<void> {
     const { contender, cluster } = bench;
-    let [appends, seconds] = [0, 1];
-    while (appends < memoryAppends) {
-      const sample = await this.#measure(bench, memoryLoad, seconds, 0);
-      appends += sample.operations;
+    let [count, seconds] = [0, 1];
+    while (count < memoryOperations) {
+      const sample = await this.#measure(bench, load, seconds, 0);
+      count += sample.operations;
       // Short ones, for a system becomes faster meanwhile.
-      seconds = Math.min(2, Math.max(0.1, (memoryAppends - appends) / sample.perSecond));
+      seconds = Math.min(2, Math.max(0.1, (memoryOperations - count) / sample.perSecond));
     }
     const found = meanMemory(cluster.servers.map(({ pid }) => pid));
-    this.facts[contender.system].memoryAfter.push(...found);
-    this.#say(contender, `${appends} appends: ${found.map(Math.round)} MiB each server`);
+    this.facts[contender.system][fact].push(...found);
+    this.#say(contender, `${count} × ${load.operation}: ${found.map(Math.round)} MiB each server`);
   }
 
   async #idle({ contender, cluster }: Bench): Promise<void> {
@@ -308,6 +310,7 @@ export function noFacts(): Facts {
     handOverMillis: [],
     memoryNew: [],
     memoryAfter: [],
+    memoryKeys: [],
     idleCores: [],
   };
 }

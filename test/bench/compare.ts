@@ -3,7 +3,7 @@
  * What is not installed is named and left out. Exit code 0 when everything was measured, whatever
  * the figures; 1 when a part of it failed.
  *
- * Settings, from the environment: ONLY=writes,reads,memory,sizes,joins,failover;
+ * Settings, from the environment: ONLY=writes,reads,spread,memory,keys,sizes,joins,failover;
  * SYSTEMS=quorate,etcd,…; API=etcd to use Quorate through etcd's API;
  * ROUNDS (3), SECONDS of each load (2), KILLS of each system (21); REPORT=FILE for the tables,
  * JSON=FILE for every figure of every round.

@@ -16,7 +16,18 @@ export interface LoadClient {
   put(key: number, value: Uint8Array): Promise<unknown>;
   /** The length of the value, or of the reply that holds it. */
   get(key: number, isLinearizable: boolean): Promise<number>;
+  /** Calls for the keys with one prefix; missing where this client has none. */
+  readonly folder?: FolderCalls;
   close(): Promise<void>;
+}
+
+/** Calls for the keys with one prefix. There may be any number of them. */
+export interface FolderCalls {
+  put(key: number, value: Uint8Array): Promise<unknown>;
+  /** Reads all keys with their values, linearizably. @returns the length of the reply. */
+  list(): Promise<number>;
+  /** Calls `changed` for each later change of one of the keys. */
+  watch(changed: () => void): Promise<void>;
 }
 
 /** How clients are made. */

@@ -13,11 +13,20 @@ interface LoadPlace {
   readonly recordBytes: number;
 }
 
+/** `list` reads 10,000 keys. `notify` puts a key and waits until 1,000 watchers have the event.
+ * `fill` puts a key that did not exist. */
+type FolderOperation = 'list' | 'notify' | 'fill';
+
+/** Whether this work needs a client with `FolderCalls`. */
+export function needsFolder(work: string): boolean {
+  return work === 'list' || work === 'notify' || work === 'fill';
+}
+
 /** Work for one point of a table. */
 export interface LoadOrder extends LoadPlace {
   readonly type: 'load';
   /** `mixed`: nine linearizable reads for each put. */
-  readonly operation: 'append' | 'batch' | 'put' | 'get' | 'stale-get' | 'mixed';
+  readonly operation: 'append' | 'batch' | 'put' | 'get' | 'stale-get' | 'mixed' | FolderOperation;
   readonly clients: number;
   /** Clients ask one target each, in turn, and not the leader alone. */
   readonly isSpread: boolean;

@@ -6,7 +6,13 @@
 
 import { randomFillSync } from 'node:crypto';
 import { Histogram } from './histogram.js';
-import { type Connect, keys, type LoadClient, type System } from './load-client.js';
+import {
+  type Connect,
+  type FolderCalls,
+  keys,
+  type LoadClient,
+  type System,
+} from './load-client.js';
 import type { LoadCommand, LoadNews, LoadOrder } from './load-messages.js';
 import { ClosedLoop, OpenLoop, type Operate } from './loops.js';
 import { Pace } from './pace.js';
@@ -20,6 +26,21 @@ const connects: Record<System, () => Promise<Connect>> = {
 
 /** Of ten operations of a mixed load one writes. */
 const mixedEvery = 10;
+
+/** Keys that `list` reads, and watchers that `notify` waits for. */
+const listedKeys = 10_000;
+const watchers = 1000;
+
+/** How many keys `fill` has put in the life of this process. */
+let filledKeys = 0;
+
+/** Watchers that have not got the last event yet, and who waits for them. */
+const awaited = { watchers: 0, done: (): void => {} };
+
+function folderOf({ folder }: LoadClient): FolderCalls {
+  if (folder === undefined) throw new Error('this client has no calls for a prefix');
+  return folder;
+}
 
 function report(news: LoadNews): void {
   process.send?.(news);
@@ -57,6 +78,18 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
     case 'get':
     case 'stale-get':
       return () => get(operation === 'get');
+    case 'fill':
+      return () => folderOf(client).put(filledKeys++, value);
+    case 'list':
+      return async () => {
+        const found = await folderOf(client).list();
+        if (found < listedKeys * recordBytes) throw new Error(`a list of ${found} bytes is short`);
+      };
+    case 'notify':
+      return () => {
+        const notified = new Promise<void>((done) => Object.assign(awaited, { watchers, done }));
+        return Promise.all([folderOf(client).put(0, value), notified]);
+      };
     case 'mixed': {
       let turn = Math.floor(Math.random() * mixedEvery);
       return () => {
@@ -86,17 +119,51 @@ async function connectAll(order: LoadOrder): Promise<readonly LoadClient[]> {
   );
 }
 
-async function load(order: LoadOrder): Promise<void> {
-  const { operation, outstanding, beginsPerSecond, recordBytes } = order;
-  const clients = await connectAll(order);
-  const clientOf = (lane: number): LoadClient => clients[lane % clients.length] as LoadClient;
+/** Puts the keys that the load reads, and starts the watches that it waits for. */
+async function prepare(clients: readonly LoadClient[], order: LoadOrder): Promise<void> {
+  const { operation, recordBytes } = order;
+  const [value] = recordsOf(1, recordBytes) as [Uint8Array];
+  const each = (count: number, work: (client: LoadClient, n: number) => Promise<unknown>) =>
+    Promise.all(
+      Array.from({ length: count }, (_, n) => work(clients[n % clients.length] as LoadClient, n)),
+    );
   if (operation === 'get' || operation === 'stale-get' || operation === 'mixed') {
-    const [value] = recordsOf(1, recordBytes) as [Uint8Array];
-    await Promise.all(Array.from({ length: keys }, (_, key) => clientOf(0).put(key, value)));
+    await each(keys, (client, key) => client.put(key, value));
     // What the other servers answer from has it too, once they answer a linearizable read.
-    await Promise.all(clients.map((client) => client.get(keys - 1, true)));
+    await each(clients.length, (client) => client.get(keys - 1, true));
+  } else if (operation === 'list') {
+    for (let first = 0; first < listedKeys; first += keys) {
+      await each(keys, (client, key) => folderOf(client).put(first + key, value));
+    }
+  } else if (operation === 'notify') {
+    const changed = (): void => {
+      awaited.watchers -= 1;
+      if (awaited.watchers === 0) awaited.done();
+    };
+    // A server that is behind would report earlier puts.
+    await each(clients.length, (client) => client.get(0, true));
+    await each(watchers, (client) => folderOf(client).watch(changed));
   }
-  const lanes = Array.from({ length: outstanding }, (_, at) => laneOf(clientOf(at), order));
+}
+
+/** One lane for each outstanding operation. If there are more clients, a lane takes turns. */
+function lanesOf(clients: readonly LoadClient[], order: LoadOrder): readonly Operate[] {
+  const { outstanding } = order;
+  return Array.from({ length: outstanding }, (_, lane) => {
+    if (outstanding >= clients.length) {
+      return laneOf(clients[lane % clients.length] as LoadClient, order);
+    }
+    const own = clients.filter((_, n) => n % outstanding === lane).map((one) => laneOf(one, order));
+    let turn = 0;
+    return () => (own[turn++ % own.length] as Operate)();
+  });
+}
+
+async function load(order: LoadOrder): Promise<void> {
+  const { beginsPerSecond } = order;
+  const clients = await connectAll(order);
+  await prepare(clients, order);
+  const lanes = lanesOf(clients, order);
   const loop =
     beginsPerSecond === null ? new ClosedLoop(lanes) : new OpenLoop(lanes, beginsPerSecond);
   await loop.run(order.warmMillis, null);

@@ -4,7 +4,8 @@
  * that used it, for the leader, the followers and the client.
  *
  * Settings, from the environment: OPERATION (append), OUTSTANDING (64), SECONDS (4), GROUP (records
- * that the client may put into one command), FUNCTIONS: how many of the dearest to list (0).
+ * that the client may put into one command), FUNCTIONS: how many of the dearest to list (0),
+ * CLIENTS (1; more are spread over the servers), API=etcd to use etcd's API.
  */
 
 import { mkdirSync, readdirSync } from 'node:fs';
@@ -21,6 +22,7 @@ import { recordBytes } from './points.js';
 const environment = process.env;
 const operation = (environment['OPERATION'] || 'append') as LoadOrder['operation'];
 const outstanding = Number(environment['OUTSTANDING'] || 64);
+const clients = Number(environment['CLIENTS'] || 1);
 const seconds = Number(environment['SECONDS'] || 4);
 const functions = Number(environment['FUNCTIONS'] || 0);
 const group = environment['GROUP'] ? Number(environment['GROUP']) : null;
@@ -49,8 +51,8 @@ async function profile(scene: Scene): Promise<void> {
     system: 'quorate',
     targets: servers.running.map(({ address }) => address),
     operation,
-    clients: 1,
-    isSpread: false,
+    clients,
+    isSpread: clients > 1,
     outstanding,
     beginsPerSecond: null,
     batchRecords: 64,

@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { type ServerProcess, Servers, statusAt } from '../process/servers.js';
+import { needsFolder } from './load-messages.js';
 import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
 import { connectQuorate, usesEtcdApi } from './quorate-client.js';
 
@@ -99,7 +100,7 @@ export const quorate: Contender = {
     const links = usesEtcdApi ? "etcd's API without TLS" : 'links encrypted';
     return `Quorate ${version}, its defaults, ${links}, Node ${process.versions.node}`;
   },
-  takes: () => true,
+  takes: (work) => usesEtcdApi || !needsFolder(work),
   connect: async () => connectQuorate,
   cluster: async (servers) => {
     const all = new Servers();

@@ -50,7 +50,7 @@ const rows: readonly Row[] = [
     'compare.ts',
     { ONLY: 'write' },
     2,
-    "ONLY takes writes, reads, memory, sizes, joins, failover: not 'write'",
+    "ONLY takes writes, reads, spread, memory, keys, sizes, joins, failover: not 'write'",
   ],
   ['compare.ts', { SYSTEMS: 'etcd', PATH: '/nowhere' }, 1, 'nothing to measure'],
   [

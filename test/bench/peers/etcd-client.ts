@@ -10,6 +10,12 @@ import { UnaryCalls } from './unary-calls.js';
 const putPath = '/etcdserverpb.KV/Put';
 const rangePath = '/etcdserverpb.KV/Range';
 const txnPath = '/etcdserverpb.KV/Txn';
+const watchPath = '/etcdserverpb.Watch/Watch';
+
+const folder = encodeFields([
+  [1, '/folder/'],
+  [2, '/folder0'],
+]);
 
 const names = Array.from({ length: keys }, (_, n) => encodeFields([[1, `key ${n}`]]));
 const serializable = encodeFields([[7, 1]]);
@@ -40,6 +46,21 @@ export async function connectEtcd({ targets, closed }: ClientOptions): Promise<L
     get: async (key, isLinearizable) => {
       const ranges = isLinearizable ? linearizableRanges : serializableRanges;
       return (await called(calls, rangePath, ranges[key] as Uint8Array)).length;
+    },
+    folder: {
+      put: (key, value) => {
+        const name = `/folder/${`${key}`.padStart(8, '0')}`;
+        return called(
+          calls,
+          putPath,
+          encodeFields([
+            [1, name],
+            [2, value],
+          ]),
+        );
+      },
+      list: async () => (await called(calls, rangePath, folder)).length,
+      watch: (changed) => watched(calls, changed),
     },
     close: async () => calls.close(),
   };
@@ -80,6 +101,20 @@ export async function etcdAddMember(address: string, peer: string): Promise<void
   } finally {
     calls.close();
   }
+}
+
+/** Watches the folder in a call of its own. The first message confirms the watch. */
+function watched(calls: UnaryCalls, changed: () => void): Promise<void> {
+  let isCreated = false;
+  return new Promise((resolve, reject) => {
+    const told = (error: Error | null): void => {
+      if (error !== null) reject(error);
+      else if (isCreated) changed();
+      else resolve();
+      isCreated = true;
+    };
+    calls.call(watchPath, encodeFields([[1, folder]]), told, true);
+  });
 }
 
 function called(calls: UnaryCalls, path: string, message: Uint8Array): Promise<Buffer> {

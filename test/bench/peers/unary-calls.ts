@@ -41,13 +41,16 @@ export type Replied = (error: Error | null, reply: Buffer) => void;
 interface Call {
   readonly replied: Replied;
   /** The reply as far as it has come, with its prefix. */
-  reply: Buffer;
+  readonly parts: Buffer[];
+  /** The server sends many messages. */
+  readonly isStream: boolean;
 }
 
 interface Waiting {
   readonly path: string;
   readonly message: Uint8Array;
   readonly replied: Replied;
+  readonly isStream: boolean;
 }
 
 const nothing = Buffer.alloc(0);
@@ -78,22 +81,26 @@ export class UnaryCalls {
     this.#shakeHands();
   }
 
-  /** @param path `/package.Service/Method`. */
-  call(path: string, message: Uint8Array, replied: Replied): void {
+  /**
+   * @param path `/package.Service/Method`.
+   * @param isStream the call stays open, and `replied` gets each message of the server.
+   */
+  call(path: string, message: Uint8Array, replied: Replied, isStream = false): void {
     if (this.#sendWindow < prefixBytes + message.length) {
-      this.#waiting.push({ path, message, replied });
+      this.#waiting.push({ path, message, replied, isStream });
       return;
     }
     const stream = this.#nextStream;
     this.#nextStream += 2;
-    this.#calls.set(stream, { replied, reply: nothing });
+    this.#calls.set(stream, { replied, parts: [], isStream });
+    const last = isStream ? 0 : flag.endStream;
     const headers = this.#headers(path);
     this.#frame(frame.headers, flag.endHeaders, stream, headers.length);
     this.#socket.write(headers);
     this.#sendWindow -= prefixBytes + message.length;
     const first = message.subarray(0, frameBytesMax - prefixBytes);
     let left = message.length - first.length;
-    this.#frame(frame.data, left === 0 ? flag.endStream : 0, stream, prefixBytes + first.length);
+    this.#frame(frame.data, left === 0 ? last : 0, stream, prefixBytes + first.length);
     const at = this.#socket.space(prefixBytes + first.length);
     const { bytes } = this.#socket;
     bytes[at] = 0;
@@ -103,7 +110,7 @@ export class UnaryCalls {
       const from = message.length - left;
       const next = message.subarray(from, from + frameBytesMax);
       left -= next.length;
-      this.#frame(frame.data, left === 0 ? flag.endStream : 0, stream, next.length);
+      this.#frame(frame.data, left === 0 ? last : 0, stream, next.length);
       this.#socket.write(next);
     }
   }
@@ -202,7 +209,8 @@ export class UnaryCalls {
       if (call === undefined) return;
       if (type === frame.data) {
         this.#received += payload.length;
-        call.reply = call.reply.length === 0 ? payload : Buffer.concat([call.reply, payload]);
+        call.parts.push(payload);
+        if (call.isStream) deliver(call);
       }
       if (type === frame.reset || (flags & flag.endStream) !== 0)
         this.#ended(stream, call, payload);
@@ -222,15 +230,15 @@ export class UnaryCalls {
   /** A server that refuses a call sends no message, only its reason, among the headers. */
   #ended(stream: number, call: Call, payload: Buffer): void {
     this.#calls.delete(stream);
-    const isWhole = call.reply.length >= prefixBytes;
-    if (isWhole) call.replied(null, call.reply.subarray(prefixBytes));
+    const reply = joined(call.parts);
+    if (reply.length >= prefixBytes) call.replied(null, reply.subarray(prefixBytes));
     else call.replied(new Error(`refused: ${payload.toString('latin1')}`), nothing);
   }
 
   #release(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const { path, message, replied } of waiting) this.call(path, message, replied);
+    for (const one of waiting) this.call(one.path, one.message, one.replied, one.isStream);
   }
 
   #end(reason: Error): void {
@@ -240,4 +248,20 @@ export class UnaryCalls {
     for (const { replied } of calls) replied(reason, nothing);
     this.#closed();
   }
+}
+
+function joined(parts: readonly Buffer[]): Buffer {
+  return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
+}
+
+/** Hands over the complete messages of a stream. */
+function deliver({ parts, replied }: Call): void {
+  let bytes = joined(parts.splice(0));
+  while (bytes.length >= prefixBytes) {
+    const end = prefixBytes + bytes.readUInt32BE(1);
+    if (end > bytes.length) break;
+    replied(null, bytes.subarray(prefixBytes, end));
+    bytes = bytes.subarray(end);
+  }
+  if (bytes.length > 0) parts.push(bytes);
 }

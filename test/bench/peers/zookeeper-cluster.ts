@@ -9,6 +9,7 @@ import * as fs from 'node:fs';
 import { createConnection } from 'node:net';
 import * as path from 'node:path';
 import { freePort } from '../../process/free-port.js';
+import { needsFolder } from '../load-messages.js';
 import {
   type Cluster,
   type ClusterServer,
@@ -177,7 +178,7 @@ export const zookeeper: Contender = {
       return null; // One of the two is not installed.
     }
   },
-  takes: () => true,
+  takes: (work) => !needsFolder(work),
   connect: async () => connectZooKeeper,
   cluster: async (servers) => {
     const places: Place[] = [];
