@@ -6,6 +6,7 @@
  * message is sent as headers only, because Go's client otherwise loses the status.
  */
 
+import { joinBytes, lengthOf } from '../base/join-bytes.js';
 import { type HeaderList, headerOf } from '../http2/hpack.js';
 import type { Http2Stream, RequestReceiver } from '../http2/http2-connection.js';
 import { type GrpcError, GrpcFailure, percentEncoded, statusCode } from './grpc-status.js';
@@ -122,7 +123,7 @@ class GrpcCall<R> implements Call<R> {
       });
     }
     this.#respond();
-    this.#stream.send(this.#framed(message, 0));
+    for (const bytes of this.#framed(message)) this.#stream.send(bytes);
     if (this.queuedBytes > unreadBytesMax) this.#regulate();
   }
 
@@ -135,24 +136,19 @@ class GrpcCall<R> implements Call<R> {
 
   addToReply(part: R): void {
     this.#parts ??= [];
-    this.#parts.push(this.#writer.encode(this.#response, part as Writable<Fields>));
+    this.#parts.push(...this.#writer.encodeParts(this.#response, part as Writable<Fields>));
   }
 
   reply(message: R): void {
     if (this.isOver) return;
-    const partsBytes = this.#parts?.reduce((sum, { length }) => sum + length, 0) ?? 0;
-    const framed = this.#framed(message, partsBytes);
-    const isLarge = framed.length + partsBytes > smallReplyBytesMax;
+    const framed = this.#framed(message);
+    const isLarge = lengthOf(framed) > smallReplyBytesMax;
     if (isLarge && this.#stream.connectionQueuedBytes > queuedBytesMax) {
       this.fail({ code: statusCode.resourceExhausted, message: 'too many responses are waiting' });
       return;
     }
     this.#respond();
-    if (this.#parts === null) this.#stream.send(framed);
-    else {
-      const all = [framed.subarray(0, prefixBytes), ...this.#parts, framed.subarray(prefixBytes)];
-      for (const bytes of all) if (bytes.length > 0) this.#stream.send(bytes);
-    }
+    for (const bytes of framed) this.#stream.send(bytes);
     this.end();
   }
 
@@ -170,13 +166,18 @@ class GrpcCall<R> implements Call<R> {
     this.#hasHeaders = true;
   }
 
-  /** A message after its prefix. @param moreBytes what else the prefix counts */
-  #framed(message: R, moreBytes: number): Uint8Array {
-    const framed = this.#writer.encode(this.#response, message as Writable<Fields>, prefixBytes);
-    const length = framed.length - prefixBytes + moreBytes;
-    framed[0] = 0;
-    for (let i = 1; i < prefixBytes; i++) framed[i] = (length >>> (8 * (4 - i))) & 0xff;
-    return framed;
+  /** The prefix, what was added to the reply, and the message. */
+  #framed(message: R): readonly Uint8Array[] {
+    let parts = this.#writer.encodeParts(this.#response, message as Writable<Fields>, prefixBytes);
+    const first = parts[0] as Uint8Array;
+    if (this.#parts !== null) {
+      const [prefix, rest] = [first.subarray(0, prefixBytes), first.subarray(prefixBytes)];
+      parts = [prefix, ...this.#parts, rest, ...parts.slice(1)];
+    }
+    const length = lengthOf(parts) - prefixBytes;
+    first[0] = 0;
+    for (let i = 1; i < prefixBytes; i++) first[i] = (length >>> (8 * (4 - i))) & 0xff;
+    return parts;
   }
 }
 
@@ -386,13 +387,7 @@ class MessageReader implements RequestReceiver {
 
   /** All received bytes that are not processed yet, in one piece. */
   #joined(): Uint8Array {
-    if (this.#parts.length === 1) return this.#parts[0] as Uint8Array;
-    const all = new Uint8Array(this.#length);
-    let at = 0;
-    for (const part of this.#parts) {
-      all.set(part, at);
-      at += part.length;
-    }
+    const all = joinBytes(this.#parts);
     this.#parts = [all];
     return all;
   }

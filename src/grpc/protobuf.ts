@@ -7,6 +7,7 @@
  * skipped. Source: protobuf.dev, "Encoding".
  */
 
+import { joinBytes } from '../base/join-bytes.js';
 import { decodeUtf8, encodeUtf8, utf8Length } from '../base/utf8.js';
 
 /** The encoding of a field. `number` and `id` have 64 bits. */
@@ -33,20 +34,38 @@ export type MessageOf<F extends Fields> = {
   readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never;
 };
 
+/** A field with its name. All entries have one shape, which makes access to them fast. */
+interface Entry extends Omit<Field<unknown>, 'valueNames'> {
+  readonly name: string;
+  readonly isVarint: boolean;
+}
+
+function entryOf([name, field]: [string, Field<unknown>]): Entry {
+  const { number, kind, type, isRepeated, initial } = field;
+  const isVarint = kind !== 'string' && kind !== 'bytes' && kind !== 'message';
+  return { name, number, kind, type, isRepeated, initial, isVarint };
+}
+
 /** A description of a message. */
 export class MessageType<F extends Fields = Fields> {
   readonly fields: F;
   readonly names: readonly string[];
-  /** Name and field by number. */
-  readonly byNumber: readonly (readonly [string, Field<unknown>] | undefined)[];
+  /** The fields by rising number. */
+  readonly entries: readonly Entry[];
+  readonly byNumber: readonly (Entry | undefined)[];
+  /** A message without fields, as `decode` returns it. */
+  readonly empty: Readonly<Record<string, unknown>>;
 
   constructor(fields: F) {
     this.fields = fields;
-    const entries = Object.entries(fields).toSorted(([, a], [, b]) => a.number - b.number);
-    this.names = entries.map(([name]) => name);
-    const byNumber: (readonly [string, Field<unknown>])[] = [];
-    for (const entry of entries) byNumber[entry[1].number] = entry;
+    this.entries = Object.entries(fields)
+      .map(entryOf)
+      .sort((a, b) => a.number - b.number);
+    this.names = this.entries.map(({ name }) => name);
+    const byNumber: Entry[] = [];
+    for (const entry of this.entries) byNumber[entry.number] = entry;
     this.byNumber = byNumber;
+    this.empty = Object.fromEntries(this.entries.map(({ name, initial }) => [name, initial]));
   }
 }
 
@@ -137,8 +156,7 @@ class Reader {
 
   message(type: MessageType, start: number, end: number, depth: number): Record<string, unknown> {
     if (depth > depthMax) throw new ProtobufError('too many messages within one another');
-    const value: Record<string, unknown> = {};
-    for (const name of type.names) value[name] = (type.fields[name] as Field<unknown>).initial;
+    const value: Record<string, unknown> = { ...type.empty };
     this.#at = start;
     while (this.#at < end) {
       const tag = this.#varint(end);
@@ -151,18 +169,18 @@ class Reader {
 
   #field(
     value: Record<string, unknown>,
-    [name, field]: readonly [string, Field<unknown>],
+    field: Entry,
     wireType: number,
     end: number,
     depth: number,
   ): void {
-    const isVarint = !['string', 'bytes', 'message'].includes(field.kind);
+    const { name, isVarint } = field;
     const isPacked = isVarint && field.isRepeated && wireType === wire.length;
     if (wireType !== (isVarint ? wire.varint : wire.length) && !isPacked) {
       throw new ProtobufError(`field ${name} has wire type ${wireType}`);
     }
     if (!field.isRepeated) {
-      value[name] = this.#value(field, name, end, depth);
+      value[name] = this.#value(field, end, depth);
       return;
     }
     // The initial list is shared by all messages.
@@ -172,14 +190,14 @@ class Reader {
       value[name] = list;
     }
     if (!isPacked) {
-      list.push(this.#value(field, name, end, depth));
+      list.push(this.#value(field, end, depth));
       return;
     }
     const last = this.#length(end) + this.#at;
-    while (this.#at < last) list.push(this.#value(field, name, last, depth));
+    while (this.#at < last) list.push(this.#value(field, last, depth));
   }
 
-  #value({ kind, type }: Field<unknown>, name: string, end: number, depth: number): unknown {
+  #value({ kind, type, name }: Entry, end: number, depth: number): unknown {
     if (kind === 'number' || kind === 'enum') return this.#signed(end);
     if (kind === 'bool') return this.#varint(end) !== 0 || this.#high !== 0;
     if (kind === 'id') {
@@ -263,113 +281,136 @@ type WritableValue<T> = T extends Uint8Array | string | number | bigint | boolea
 
 const slabBytes = 32 * 1024;
 
+/** Fewer bytes are copied faster by a loop than by a call. */
+const loopBytesMax = 24;
+
+/** Most bytes of a varint. */
+const varintBytesMax = 10;
+
 /**
  * Writes messages from their end to their start, so that the length of a nested message is known
- * when it is needed. Small messages share a slab; finished ones are never overwritten.
+ * when it is needed. Small messages share a slab, and a large one spans several. Written bytes are
+ * never overwritten or moved.
  */
 export class ProtobufWriter {
   #slab = new Uint8Array(slabBytes);
-  /** Start of the last message in the slab. */
+  /** Start of the written bytes in the slab. */
   #at = slabBytes;
-  /** End of the message that is being written. */
+  /** End of the message that is being written, or of its part in this slab. */
   #end = slabBytes;
+  /** Its parts in earlier slabs, the last part first, and their bytes. */
+  #parts: Uint8Array[] = [];
+  #partsBytes = 0;
 
   /** Encodes a message, after `headBytes` free bytes for the caller. */
   encode<F extends Fields>(type: MessageType<F>, value: Writable<F>, headBytes = 0): Uint8Array {
+    return joinBytes(this.encodeParts(type, value, headBytes));
+  }
+
+  /** The same in one or more parts, which saves a copy. The first part has all free bytes. */
+  encodeParts<F extends Fields>(
+    type: MessageType<F>,
+    value: Writable<F>,
+    headBytes = 0,
+  ): Uint8Array[] {
     this.#end = this.#at;
+    this.#parts = [];
+    this.#partsBytes = 0;
     this.#message(type, value as Readonly<Record<string, unknown>>);
     this.#reserve(headBytes);
     this.#at -= headBytes;
-    const message = this.#slab.subarray(this.#at, this.#end);
-    // The slab of a large message is not kept for the next ones.
-    if (this.#slab.length > slabBytes) {
-      this.#slab = new Uint8Array(slabBytes);
-      this.#at = slabBytes;
-    }
-    return message;
+    const parts = this.#parts;
+    this.#parts = [];
+    parts.push(this.#slab.subarray(this.#at, this.#end));
+    // The slab of a large value is not kept for the next messages.
+    if (this.#slab.length > slabBytes) this.#begin(slabBytes);
+    return parts.reverse();
   }
 
-  #message(type: MessageType, value: Readonly<Record<string, unknown>>): void {
-    const { names, fields } = type;
-    for (let i = names.length - 1; i >= 0; i--) {
-      const name = names[i] as string;
-      const field = fields[name] as Field<unknown>;
-      const of = value[name];
+  /** Bytes of the message so far. */
+  get #written(): number {
+    return this.#partsBytes + this.#end - this.#at;
+  }
+
+  #message({ entries }: MessageType, value: Readonly<Record<string, unknown>>): void {
+    for (let i = entries.length - 1; i >= 0; i--) {
+      const entry = entries[i] as Entry;
+      const of = value[entry.name];
       if (of === undefined) continue;
-      if (field.isRepeated) {
+      if (entry.isRepeated) {
         const list = of as readonly unknown[];
-        for (let item = list.length - 1; item >= 0; item--) this.#field(field, list[item]);
-      } else if (!isDefault(field, of)) this.#field(field, of);
+        for (let item = list.length - 1; item >= 0; item--) this.#field(entry, list[item]);
+      } else if (!isDefault(entry, of)) this.#field(entry, of);
     }
   }
 
-  #field(field: Field<unknown>, value: unknown): void {
-    const end = this.#at - this.#end;
-    let wireType: number = wire.length;
-    switch (field.kind) {
-      case 'message':
-        this.#message(
-          (field.type as () => MessageType)(),
-          value as Readonly<Record<string, unknown>>,
-        );
-        break;
-      case 'bytes': {
-        const content = value as Uint8Array;
-        this.#reserve(content.length);
-        this.#at -= content.length;
-        this.#slab.set(content, this.#at);
-        break;
-      }
-      case 'string': {
-        const length = utf8Length(value as string);
-        this.#reserve(length);
-        this.#at -= length;
-        encodeUtf8(value as string, this.#slab, this.#at);
-        break;
-      }
-      default:
-        wireType = wire.varint;
-        this.#varint(typeof value === 'boolean' ? Number(value) : (value as number | bigint));
+  #field({ kind, number, type, isVarint }: Entry, value: unknown): void {
+    if (isVarint) {
+      if (typeof value === 'boolean') this.#varint(value ? 1 : 0, 0);
+      else this.#integer(value as number | bigint);
+      this.#varint(number * 8 + wire.varint, 0);
+      return;
     }
-    if (wireType === wire.length) this.#varint(end - (this.#at - this.#end));
-    this.#varint(field.number * 8 + wireType);
+    const before = this.#written;
+    if (kind === 'bytes') this.#bytes(value as Uint8Array);
+    else if (kind === 'string') {
+      const length = utf8Length(value as string);
+      this.#reserve(length);
+      this.#at -= length;
+      encodeUtf8(value as string, this.#slab, this.#at);
+    } else this.#message((type as () => MessageType)(), value as Readonly<Record<string, unknown>>);
+    this.#varint(this.#written - before, 0);
+    this.#varint(number * 8 + wire.length, 0);
+  }
+
+  #bytes(content: Uint8Array): void {
+    const { length } = content;
+    this.#reserve(length);
+    this.#at -= length;
+    if (length > loopBytesMax) this.#slab.set(content, this.#at);
+    else for (let i = 0; i < length; i++) this.#slab[this.#at + i] = content[i] as number;
   }
 
   /** Negative numbers take ten bytes, as two's complement of 64 bits. */
-  #varint(value: number | bigint): void {
-    this.#reserve(10);
-    if (typeof value === 'number' && value >= 0 && value < 0x80) {
-      this.#slab[--this.#at] = value;
-      return;
-    }
-    const digits: number[] = [];
-    if (typeof value === 'number' && value >= 0) {
-      let rest = value;
-      for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) digits.push((rest % 0x80) | 0x80);
-      digits.push(rest);
-    } else {
-      let rest = BigInt.asUintN(64, BigInt(value));
-      for (; rest >= 0x80n; rest >>= 7n) digits.push(Number(rest & 0x7fn) | 0x80);
-      digits.push(Number(rest));
-    }
-    this.#at -= digits.length;
-    for (const [i, digit] of digits.entries()) this.#slab[this.#at + i] = digit;
+  #integer(value: number | bigint): void {
+    if (typeof value === 'number') this.#varint(value >>> 0, Math.floor(value / two32) >>> 0);
+    else this.#varint(Number(BigInt.asUintN(32, value)), Number(BigInt.asUintN(32, value >> 32n)));
   }
 
-  /** Makes space before the written bytes, in a larger slab if necessary. */
+  /** Writes a number, given by its lower and upper 32 bits. */
+  #varint(low: number, high: number): void {
+    this.#reserve(varintBytesMax);
+    const slab = this.#slab;
+    const bits = high === 0 ? 32 - Math.clz32(low | 1) : 64 - Math.clz32(high);
+    const last = this.#at - 1;
+    this.#at -= ((bits + 6) / 7) | 0;
+    let lower = low;
+    let upper = high;
+    for (let at = this.#at; at < last; at++) {
+      slab[at] = (lower & 0x7f) | 0x80;
+      lower = (lower >>> 7) | (upper << 25);
+      upper >>>= 7;
+    }
+    slab[last] = lower;
+  }
+
+  /** Makes space before the written bytes, in a new slab if necessary. */
   #reserve(count: number): void {
     if (this.#at >= count) return;
-    const written = this.#slab.subarray(this.#at, this.#end);
-    const slab = new Uint8Array(Math.max(slabBytes, 2 * (written.length + count)));
-    slab.set(written, slab.length - written.length);
-    this.#slab = slab;
-    this.#end = slab.length;
-    this.#at = slab.length - written.length;
+    if (this.#at < this.#end) this.#parts.push(this.#slab.subarray(this.#at, this.#end));
+    this.#partsBytes = this.#written;
+    this.#begin(Math.max(slabBytes, count));
+  }
+
+  #begin(bytes: number): void {
+    this.#slab = new Uint8Array(bytes);
+    this.#at = bytes;
+    this.#end = bytes;
   }
 }
 
-function isDefault({ kind, initial }: Field<unknown>, value: unknown): boolean {
-  if (initial === undefined || kind === 'message') return false;
+function isDefault({ kind, initial }: Entry, value: unknown): boolean {
+  if (initial === undefined) return false;
   if (kind === 'bytes') return (value as Uint8Array).length === 0;
   return value === initial || value === 0n;
 }

@@ -65,7 +65,8 @@ export class FrameWriter {
       return;
     }
     this.#reserve(length);
-    for (let i = 0; i < length; i++) this.#slab[this.#at++] = payload[i] as number;
+    this.#slab.set(payload, this.#at);
+    this.#at += length;
   }
 
   /** Returns everything written since the last call. It does not change afterwards. */

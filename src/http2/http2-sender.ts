@@ -188,7 +188,8 @@ export class Http2Sender {
     while (stream.queue.length > 0 && left > 0) {
       const first = stream.queue[0] as Uint8Array;
       const length = Math.min(first.length, left, payloadBytesMax);
-      this.#frames.frame(frameType.data, 0, stream.id, first.subarray(0, length));
+      const payload = length === first.length ? first : first.subarray(0, length);
+      this.#frames.frame(frameType.data, 0, stream.id, payload);
       this.dataFrames += 1;
       if (length === first.length) stream.queue.shift();
       else stream.queue[0] = first.subarray(length);

@@ -13,7 +13,7 @@ import type { RangeOp, RangeResult } from '../commands/key-commands.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
 import type { TakeVersion, TreeView } from './key-tree.js';
 import { compactedAway, gapFault, type KeyValues } from './key-values.js';
-import { answerBytesOf, type KeyVersion, keyValueOf, versionAt } from './key-version.js';
+import { answerBytesOf, type KeyVersion, keyValuesOf, versionAt } from './key-version.js';
 import { storedValue } from './value-blocks.js';
 
 /** To count keys at a past revision, up to this many later changes are read instead of the keys. */
@@ -153,8 +153,7 @@ export class KeyScan {
       this.#found = [];
       this.#more = !sorted.every((version) => this.#add(version)) || more;
     }
-    const withValues = !this.#op.keysOnly;
-    const keys = this.#found.map((version) => keyValueOf(version, withValues));
+    const keys = keyValuesOf(this.#found, !this.#op.keysOnly);
     return { kind: 'range', keys, more: this.#more, count: this.#count };
   }
 

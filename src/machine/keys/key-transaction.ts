@@ -38,7 +38,7 @@ import { KeyScan, revisionFault } from './key-scan.js';
 import { spanOf } from './key-span.js';
 import { keyOpFault } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
-import { answerBytesOf, type KeyVersion, keyValueOf } from './key-version.js';
+import { answerBytesOf, type KeyVersion, keyValueOf, keyValuesOf } from './key-version.js';
 import { storedValue } from './value-blocks.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
@@ -337,7 +337,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     const gone: KeyVersion[] = [];
     this.#eachLive(op, (version) => gone.push(version) > 0);
     for (const { key } of gone) this.#keys.delete(key);
-    const prevKvs = op.prevKv ? gone.map((version) => keyValueOf(version)) : [];
+    const prevKvs = op.prevKv ? keyValuesOf(gone, true) : [];
     return { kind: 'deleted', count: gone.length, prevKvs };
   }
 

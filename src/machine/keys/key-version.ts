@@ -71,8 +71,26 @@ export function answerBytesOf(key: { readonly length: number }, valueBytes: numb
 }
 
 /** Converts a version to a result. The value is copied: a view would keep its whole block. */
-export function keyValueOf(of: KeyVersion, withValue = true): KeyValue {
+export function keyValueOf(of: KeyVersion): KeyValue {
+  return resultOf(of, storedValue(of).slice());
+}
+
+/** Converts versions to results. Their values are copied into one buffer: a buffer for each value
+ * would cost more than all the rest of a long range. */
+export function keyValuesOf(versions: readonly KeyVersion[], withValues: boolean): KeyValue[] {
+  if (!withValues) return versions.map((of) => resultOf(of, noBlock.bytes));
+  if (versions.length === 1) return versions.map(keyValueOf);
+  const values = new Uint8Array(versions.reduce((sum, of) => sum + of.valueBytes, 0));
+  let end = 0;
+  return versions.map((of) => {
+    const value = values.subarray(end, end + of.valueBytes);
+    value.set(storedValue(of));
+    end += value.length;
+    return resultOf(of, value);
+  });
+}
+
+function resultOf(of: KeyVersion, value: Uint8Array): KeyValue {
   const { createRevision, modRevision, version, lease } = of;
-  const value = withValue ? storedValue(of).slice() : new Uint8Array(0);
   return { key: textBytes(of.key), value, createRevision, modRevision, version, lease };
 }

@@ -1,0 +1,22 @@
+/**
+ * Lists of byte arrays that belong together, without Node's `Buffer`.
+ */
+
+/** Bytes of all parts together. */
+export function lengthOf(parts: readonly Uint8Array[]): number {
+  let sum = 0;
+  for (const { length } of parts) sum += length;
+  return sum;
+}
+
+/** The parts in one array. A single part is returned itself, not copied. */
+export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
+  if (parts.length === 1) return parts[0] as Uint8Array;
+  const all = new Uint8Array(lengthOf(parts));
+  let at = 0;
+  for (const part of parts) {
+    all.set(part, at);
+    at += part.length;
+  }
+  return all;
+}
