@@ -9,6 +9,7 @@
  * connection, or floods it, receives GOAWAY with the reason, and `isOver` becomes true.
  */
 
+import { joinBytes } from '../base/join-bytes.js';
 import { TokenBucket } from '../base/token-bucket.js';
 import {
   frameFlag,
@@ -398,7 +399,7 @@ export class Http2Connection {
     if ((flags & frameFlag.endHeaders) === 0) return;
     this.#block = null;
     const headers = new RequestHeaders();
-    this.#decoder.decode(joined(block.parts, block.bytes), headers.add);
+    this.#decoder.decode(joinBytes(block.parts), headers.add);
     this.#headersRead(block.id, (block.flags & frameFlag.endStream) !== 0, headers);
   }
 
@@ -584,15 +585,4 @@ function withoutPadding(flags: number, payload: Uint8Array): Uint8Array {
   const padding = payload[0] ?? payload.length;
   if (padding >= payload.length) throw protocolError('padding beyond the end of a frame');
   return payload.subarray(1, payload.length - padding);
-}
-
-function joined(parts: readonly Uint8Array[], length: number): Uint8Array {
-  if (parts.length === 1) return parts[0] as Uint8Array;
-  const bytes = new Uint8Array(length);
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
-  }
-  return bytes;
 }
