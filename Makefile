@@ -80,7 +80,7 @@ endef
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps compat compat-deps clean lab lab-deps deb executable check-kubernetes
+  bench-deps etcd-deps compat compat-deps monitoring-deps clean lab lab-deps deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -125,6 +125,7 @@ check-package: build ## Install the package on other versions of Node, and the l
 	code=$$?; rm -rf "$$folder"; exit $$code
 
 soak: ## Run the long suites as a whole, for hours: tests, lab, worlds, mutants, Node versions, …
+	@$(MAKE) monitoring-deps
 	@SOAK=1 $(MAKE) test JOBS=$(or $(JOBS),2)
 	@$(MAKE) sim COUNT=5000
 	@$(MAKE) mutants
@@ -267,6 +268,14 @@ compat-deps: ## Install the programs of make compat, with micromamba and apt-get
 	  set -- install -y -q --no-install-recommends patroni python3-etcd; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install Patroni" >&2; fi
+
+# Debian's package is only unpacked, because its installation would start Prometheus.
+monitoring-deps: ## Fetch promtool with apt-get; it tests the alert rules
+	@if command -v promtool >/dev/null || [ -e "$(TOOLS)-monitoring/usr/bin/promtool" ]; then :; \
+	elif command -v apt-get >/dev/null; then mkdir -p "$(TOOLS)-monitoring" && cd "$(TOOLS)-monitoring" && \
+	  { apt-get download -qq prometheus 2>/dev/null || { apt-get update -qq && apt-get download -qq prometheus; }; } && \
+	  dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb; \
+	else echo "install promtool, or the test of the alert rules is skipped" >&2; fi
 
 compat: build ## Run Kubernetes, Patroni, Traefik and CoreDNS on Quorate; ONLY=patroni runs one
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(call quote_each,$(ONLY))

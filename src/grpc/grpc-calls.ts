@@ -7,9 +7,16 @@
  */
 
 import { joinBytes, lengthOf } from '../base/join-bytes.js';
+import type { RequestMeter } from '../base/meters.js';
 import { type HeaderList, headerOf } from '../http2/hpack.js';
 import type { Http2Stream, RequestReceiver } from '../http2/http2-connection.js';
-import { type GrpcError, GrpcFailure, percentEncoded, statusCode } from './grpc-status.js';
+import {
+  errorName,
+  type GrpcError,
+  GrpcFailure,
+  percentEncoded,
+  statusCode,
+} from './grpc-status.js';
 import type { Call, ClientPath, MessageReceiver, Method, UnaryMethod } from './methods.js';
 import {
   decode,
@@ -61,6 +68,9 @@ class GrpcCall<R> implements Call<R> {
   readonly #stream: Http2Stream;
   readonly #response: MessageType;
   readonly #writer: ProtobufWriter;
+  /** Null: the call is not counted, or not any more. */
+  #meter: RequestMeter | null = null;
+  #begun = 0;
   #hasHeaders = false;
   #hasStatus = false;
   #isPaused = false;
@@ -98,6 +108,18 @@ class GrpcCall<R> implements Call<R> {
     this.#left = then;
   }
 
+  /** Counts the start of the call. */
+  countIn(meter: RequestMeter): void {
+    this.#meter = meter;
+    this.#begun = meter.begin();
+  }
+
+  /** Counts the end of the call, once. */
+  count(code: number): void {
+    this.#meter?.end(this.#begun, errorName(code));
+    this.#meter = null;
+  }
+
   /** The client has cancelled the call. */
   cancelled(): void {
     this.#left();
@@ -130,6 +152,7 @@ class GrpcCall<R> implements Call<R> {
   end(): void {
     if (this.isOver) return;
     this.#hasStatus = true;
+    this.count(statusCode.ok);
     this.#respond();
     this.#stream.end(['grpc-status', '0']);
   }
@@ -155,6 +178,7 @@ class GrpcCall<R> implements Call<R> {
   fail({ code, message, details = {} }: GrpcError): void {
     if (this.isOver) return;
     this.#hasStatus = true;
+    this.count(code);
     const status = ['grpc-status', String(code), 'grpc-message', percentEncoded(message)];
     status.push(...Object.entries(details).flat());
     if (this.#hasHeaders) this.#stream.end(status);
@@ -246,6 +270,7 @@ export class GrpcCalls {
     headers: HeaderList,
     isLast: boolean,
   ): RequestReceiver {
+    if (method.meter !== undefined) call.countIn(method.meter);
     const timeout = timeoutOf(headers);
     const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);
     const atMillis = this.#nowMillis + (timeout ?? 0);
@@ -361,6 +386,7 @@ class MessageReader implements RequestReceiver {
 
   cancelled(): void {
     this.#parts = [];
+    this.#call.count(statusCode.cancelled);
     this.#receiver.cancelled();
   }
 

@@ -24,6 +24,19 @@ export const statusCode = {
   unauthenticated: 16,
 } as const;
 
+/** The names of the codes in metrics, by number. Go spells one of them differently. */
+const statusNames: ReadonlyMap<number, string> = new Map(
+  Object.entries(statusCode).map(([name, code]) => [
+    code,
+    name === 'cancelled' ? 'Canceled' : name.charAt(0).toUpperCase() + name.slice(1),
+  ]),
+);
+
+/** The name of a status in metrics; null for success. */
+export function errorName(code: number): string | null {
+  return code === statusCode.ok ? null : (statusNames.get(code) ?? 'Unknown');
+}
+
 /** Why a call failed. Clients compare the message. */
 export interface GrpcError {
   readonly code: number;

@@ -3,6 +3,7 @@
  * as JSON.
  */
 
+import type { RequestMeter } from '../base/meters.js';
 import type { GrpcError } from './grpc-status.js';
 import type { Fields, MessageOf, MessageType, Writable } from './protobuf.js';
 
@@ -66,7 +67,10 @@ export interface StreamMethod {
 }
 
 /** A method of a service. */
-export type Method = UnaryMethod | StreamMethod;
+export type Method = (UnaryMethod | StreamMethod) & {
+  /** @default its calls are not counted */
+  readonly meter?: RequestMeter;
+};
 
 /** The methods of a service by their names. */
 export type Service = Readonly<Record<string, Method>>;

@@ -142,6 +142,22 @@ export interface ClientWatches {
   stop(): void;
 }
 
+/** What the metrics and the console show besides the status. */
+export interface ReplicaDetails {
+  /** How many there are. */
+  readonly keys: number;
+  readonly streams: number;
+  /** The other members. */
+  readonly peers: readonly {
+    readonly memberId: MemberId;
+    readonly name: string;
+    /** In whole milliseconds; null: there is no link. */
+    readonly roundTripMillis: number | null;
+    /** Names of the first few members that suspect it, or that did before it was declared dead. */
+    readonly suspectedBy: readonly string[];
+  }[];
+}
+
 /** The replica as front ends see it. */
 export interface ReplicaApi {
   /** The id of this server's cluster; null while it is in none. */
@@ -237,6 +253,7 @@ export interface ReplicaApi {
   /** Creates the key watches of one client. They report changes as this server applies them. */
   watches(listener: WatchListener): ClientWatches;
   status(): ClusterStatus;
+  details(): ReplicaDetails;
   /** How much of each limit of this member is used. */
   usages(): readonly Usage[];
   /** This server is in no cluster, and only waits for founding members that are not started yet.

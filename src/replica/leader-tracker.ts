@@ -6,6 +6,7 @@
 
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import type { Meters } from '../base/meters.js';
 import { majority } from '../raft/configuration/quorum.js';
 import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
@@ -24,6 +25,8 @@ const summaryMillisFirst = 60_000;
 export interface LeaderTrackerDeps {
   readonly clock: Clock;
   readonly log: Log;
+  /** @default nothing is counted */
+  readonly meters?: Meters | undefined;
 }
 
 /** An outage that has been logged. */
@@ -38,6 +41,7 @@ interface Reported {
 export class LeaderTracker {
   readonly #deps: LeaderTrackerDeps;
   #lastLeader: string | null = null;
+  #lastTerm = 0;
   /** Since when there is no leader, monotonic milliseconds; null while there is one. */
   #leaderlessSince: number | null;
   #lookAt = 0;
@@ -51,8 +55,8 @@ export class LeaderTracker {
   }
 
   /** The known leader has changed; null: there is none. */
-  changed(leader: string | null): void {
-    const { clock, log } = this.#deps;
+  changed(leader: string | null, term = 0): void {
+    const { clock, log, meters } = this.#deps;
     if (leader === null) {
       this.#leaderlessSince ??= clock.monotonicMillis();
       return;
@@ -62,6 +66,8 @@ export class LeaderTracker {
       const { elections } = this.#reported;
       log.info({ leader, afterMillis: millis, elections }, 'there is a leader again');
     }
+    if (meters && term > this.#lastTerm) meters.leaderChanges += 1;
+    this.#lastTerm = term;
     this.#lastLeader = leader;
     this.#leaderlessSince = null;
     this.#reported = null;

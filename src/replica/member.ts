@@ -40,7 +40,7 @@ import { errorBeyondHost } from '../wire/bytes/beyond-host.js';
 import { decodeMessage, encodeMessage } from '../wire/peer/message-codec.js';
 import { decodeForward, encodeForward } from '../wire/peer/peer-codec.js';
 import type { CommandOutcome, Outcome } from './api.js';
-import { type AppliedListener, Applier } from './consensus/applier.js';
+import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
 import {
   type CoreNote,
   Driver,
@@ -82,7 +82,7 @@ export interface MemberOptions extends MemberSnapshotsOptions {
   readonly stateBounds?: StateBounds | null;
 }
 
-export interface MemberDeps {
+export interface MemberDeps extends Pick<ApplierDeps, 'meters'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly rng: Rng;
@@ -449,7 +449,7 @@ export class Member {
 
   #makeApplier(): Applier {
     const { machine, core } = this;
-    const { clock, listener } = this.#deps;
+    const { clock, listener, meters } = this.#deps;
     const applied: AppliedListener = {
       applied: (entry: Entry, reply: Reply | null) => {
         if (reply !== null) listener.commandApplied(reply, entry);
@@ -471,7 +471,7 @@ export class Member {
       fatal: (reason) => listener.fatal(reason),
     };
     const newestVersion = this.#options.versions.newest;
-    const parts = { machine, core, store: this.#store, clock };
+    const parts = { machine, core, store: this.#store, clock, meters };
     return new Applier({ ...parts, newestVersion, listener: applied });
   }
 

@@ -36,6 +36,7 @@ import type { CommandOutcome, Outcome, ReplicaApi } from './api.js';
 import { Refs } from './consensus/driver.js';
 import { Control } from './control.js';
 import type { DataFolder, OpenedLog } from './data-folder.js';
+import { detailsOf } from './details.js';
 import { Gossip } from './gossip/gossip.js';
 import type { GossipOptions, GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
@@ -73,7 +74,7 @@ export interface ReplicaOptions {
   readonly gossip?: Partial<GossipOptions>;
 }
 
-export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted'> {
+export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly rng: Rng;
@@ -163,7 +164,7 @@ export class Replica implements ReplicaApi, UsageSource {
     });
     this.#lost = new LostMembers({ clock, transport, peers, gossip, seeds: options.seeds });
     this.#control = this.#makeControl();
-    this.#leaders = new LeaderTracker({ clock, log });
+    this.#leaders = new LeaderTracker(deps);
     this.#clones = new CloneAlarm({
       clock,
       log,
@@ -394,7 +395,7 @@ export class Replica implements ReplicaApi, UsageSource {
     return {
       roleChanged: (role, term, leader) => {
         const name = member().membership.nameOf(leader);
-        this.#leaders.changed(leader === noMember ? null : name);
+        this.#leaders.changed(leader === noMember ? null : name, term);
         log.debug({ role, term, leader: name }, 'role changed');
       },
       commandApplied: (reply, entry) => this.#news.commandApplied(reply, entry),
@@ -459,7 +460,10 @@ export class Replica implements ReplicaApi, UsageSource {
     const serving = this.#serving();
     if (!serving.ok) return answer(serving);
     this.#hasServed = true;
-    serving.value.execute(command, answer);
+    serving.value.execute(command, (outcome) => {
+      if (!outcome.ok && this.#deps.meters) this.#deps.meters.failedProposals += 1;
+      answer(outcome);
+    });
   }
 
   get appliedIndex(): Index {
@@ -529,6 +533,8 @@ export class Replica implements ReplicaApi, UsageSource {
     const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
     return { ...status, ...(backup && { backup }), self: { ...status.self, ...run } };
   }
+
+  readonly details = () => detailsOf(this.#member, this.#gossip, this.#deps.transport);
 
   get isEarly(): boolean {
     return this.#formation?.isEarly === true;

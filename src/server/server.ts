@@ -6,6 +6,7 @@
 
 import { randomInt } from 'node:crypto';
 import type { Log } from '../base/log.js';
+import { Meters } from '../base/meters.js';
 import { Rng } from '../base/rng.js';
 import type { Usage } from '../base/usage.js';
 import type { Front } from '../front/base/front.js';
@@ -106,6 +107,7 @@ export async function startServer(
   surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
   const certificates = readCertificates(config);
+  const meters = new Meters(nodeClock);
   const folder = await openDataFolder(
     {
       path: config.data,
@@ -113,11 +115,11 @@ export async function startServer(
       clusterName: config.cluster,
       scrubBytesPerSecond: config.scrubBytesPerSecond,
     },
-    { clock: nodeClock, ...surroundings },
+    { clock: nodeClock, meters, ...surroundings },
   );
   const { log } = surroundings;
   const sockets = socketsMax(log);
-  const fronts = createFronts(config, log, () => server.usages());
+  const fronts = createFronts(config, { log, meters }, () => server.usages());
   const { http } = fronts;
   const fault = (): string | null => server.fault;
   let { secretFile } = config;
@@ -150,6 +152,7 @@ export async function startServer(
   });
   // Listens before the server starts, which may take long: the status shows the progress.
   await http.listen(config.metricsListen).catch(async (error) => {
+    await http.close();
     await folder.close();
     throw error;
   });
@@ -163,13 +166,21 @@ export async function startServer(
   });
 }
 
-function createFronts(config: ServerConfig, log: Log, usages: () => readonly Usage[]) {
-  const shared = { clock: nodeClock, log, hostNames: hostNamesOf(config) };
+function createFronts(
+  config: ServerConfig,
+  { log, meters }: { readonly log: Log; readonly meters: Meters },
+  usages: () => readonly Usage[],
+) {
+  const shared = { clock: nodeClock, log, meters, hostNames: hostNamesOf(config) };
   const native = new NativeFront({ recordBytesMax: config.recordBytesMax }, shared);
   const http = new HttpFront({ ...shared, usages });
-  const grpc = new GrpcFront({ ...shared, apis: (backend) => apisOf(config, backend) });
+  const grpc = new GrpcFront({
+    ...shared,
+    apis: (backend) => apisOf(config, backend),
+    pages: (request, response) => http.answers(request, response),
+  });
   const all: readonly Front[] = [native, http, grpc];
-  return { native, http, grpc, all };
+  return { native, http, grpc, all, meters };
 }
 
 /** What each run gets, besides the data folder. */
@@ -253,6 +264,7 @@ class RunningServer implements ServerRun {
         clock,
         rng,
         log: this.#log,
+        meters: this.#fronts.meters,
         transport: this.#transport,
         folder,
         gossip: { signer, rng: gossipRng, loopDelayMillis },
@@ -283,7 +295,11 @@ class RunningServer implements ServerRun {
       {
         clock: nodeClock,
         log: this.#log,
-        http: (socket, client) => this.#fronts.grpc.accept(socket, client),
+        meters: this.#fronts.meters,
+        http: (socket, client) => {
+          this.#fronts.http.count(socket);
+          this.#fronts.grpc.accept(socket, client);
+        },
         ...chance,
       },
     );

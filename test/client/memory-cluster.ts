@@ -331,6 +331,7 @@ export class MemoryCluster implements ClientDialer {
       memberId: 1,
       term: 1,
       usages: () => [],
+      details: () => ({ keys: machine.keyCount, streams: machine.streamCount, peers: [] }),
       get revision() {
         return machine.revision;
       },

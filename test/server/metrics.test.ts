@@ -9,11 +9,13 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Meters } from '../../src/base/meters.js';
 import { connect } from '../../src/client/connect.js';
 import { HttpFront } from '../../src/front/http/http-front.js';
-import { Metrics } from '../../src/front/http/metrics.js';
+import { metricsText } from '../../src/front/http/metrics.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { createServer } from '../../src/server/embed.js';
+import { nodeClock } from '../../src/transport/api/node-clock.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { CollectedLog } from '../transport/transport-world.js';
 
@@ -26,6 +28,11 @@ const place = { listen: '127.0.0.1:0', mdns: false };
 function pagesOf(log: CollectedLog): string {
   const line = log.lines.find(({ event }) => event.startsWith('serving metrics'));
   return `http://${String(line?.fields['address'])}`;
+}
+
+function frontFor(log: CollectedLog): HttpFront {
+  const meters = new Meters(nodeClock);
+  return new HttpFront({ clock: nodeClock, log, meters, usages: () => [], hostNames: [] });
 }
 
 async function ask(url: string, method = 'GET'): Promise<readonly [number, string]> {
@@ -101,12 +108,20 @@ test('a port that is taken ends the start in one line, and the folder is free ag
 });
 
 test('how far the scrubbing of files is, and what it found', async () => {
-  const self = { scrub: { rounds: 3, percent: 40, damagedPlaces: 2 } };
+  const self = { name: 'a', scrub: { rounds: 3, percent: 40, damagedPlaces: 2 } };
   const log = { term: 1, commitIndex: 1, appliedIndex: 1, lastIndex: 1, faultTolerance: 0 };
   const backup = { ageMillis: 7000, server: 'b' };
-  const status = (): ClusterStatus =>
-    ({ ...log, self, backup, members: [] }) as unknown as ClusterStatus;
-  const text = await new Metrics({ status, usages: () => [] }).text();
+  const names = { cluster: 'a "b"', version: '1' };
+  const text = await metricsText({
+    status: { ...log, ...names, self, backup, members: [] } as unknown as ClusterStatus,
+    details: { keys: 0, streams: 0, peers: [] },
+    revision: 1,
+    usages: [],
+    meters: new Meters(nodeClock),
+    roundTrips: new Map(),
+    traffic: { received: 0, sent: 0 },
+  });
+  assert.match(text, 'cluster_name="a \\"b\\""');
   assert.is(metric(text, 'quorate_scrub_rounds'), 3);
   assert.is(metric(text, 'quorate_scrub_percent'), 40);
   assert.is(metric(text, 'quorate_damaged_places'), 2);
@@ -161,7 +176,7 @@ test('a new member is ready only once its old self is replaced', async () => {
   let members = [member(1, 'dead'), member(9, 'alive')];
   const status = (): ClusterStatus => ({ leader, self, members }) as unknown as ClusterStatus;
   const log = new CollectedLog();
-  const front = new HttpFront({ log, usages: () => [], hostNames: [] });
+  const front = frontFor(log);
   front.serve({ status, isEarly: false } as unknown as ReplicaApi);
   await front.listen({ host: '127.0.0.1', port: 0 });
   const pages = pagesOf(log);
@@ -183,7 +198,7 @@ test('a page that cannot be made costs that page alone', async () => {
   const status = (): never => {
     throw new Error('broken');
   };
-  const front = new HttpFront({ log, usages: () => [], hostNames: [] });
+  const front = frontFor(log);
   front.serve({ status } as unknown as ReplicaApi);
   await front.listen({ host: '127.0.0.1', port: 0 });
   const pages = pagesOf(log);

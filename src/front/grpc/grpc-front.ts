@@ -6,11 +6,12 @@
  * first, and resume their watches elsewhere.
  */
 
-import { createServer, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Meters, MethodName } from '../../base/meters.js';
 import type { Usage } from '../../base/usage.js';
 import { GrpcCalls, type GrpcOptions, isGrpc } from '../../grpc/grpc-calls.js';
 import { statusCode } from '../../grpc/grpc-status.js';
@@ -55,6 +56,14 @@ export interface GrpcFrontDeps {
   readonly apis: (backend: Backend) => readonly Api[];
   /** See `foreignPageFault`. */
   readonly hostNames: readonly string[];
+  /** @default calls are not counted */
+  readonly meters?: Meters;
+  /** Answers requests for pages that belong to no API. @returns false: it is none of them */
+  readonly pages?: (
+    request: IncomingMessage,
+    response: ServerResponse,
+    client: ClientPath,
+  ) => boolean;
 }
 
 /** The replica in use, and the APIs that use it. */
@@ -87,7 +96,7 @@ export class GrpcFront implements Front {
     };
     this.#http = createServer((request, response) => {
       const client = this.#sockets.get(request.socket);
-      if (client === undefined) return;
+      if (client === undefined || deps.pages?.(request, response, client)) return;
       answerJson({ request, response, client }, gateway).catch((error: Error) => {
         // A client may leave before it has sent its whole request.
         if (request.complete) {
@@ -112,7 +121,9 @@ export class GrpcFront implements Front {
     const methods = new Map<string, Method>();
     for (const [service, ofService] of apis.flatMap(({ services }) => Object.entries(services))) {
       for (const [name, method] of Object.entries(ofService)) {
-        methods.set(`/${service}/${name}`, method);
+        const type = typeOf(method);
+        const meter = this.#deps.meters?.method({ protocol: 'grpc', service, method: name, type });
+        methods.set(`/${service}/${name}`, meter === undefined ? method : { ...method, meter });
       }
     }
     this.#served = { ...backend, apis, methods };
@@ -180,6 +191,11 @@ export class GrpcFront implements Front {
       this.#tick();
     });
   }
+}
+
+function typeOf(method: Method): MethodName['type'] {
+  if ('open' in method) return 'bidi_stream';
+  return method.sendsMany ? 'server_stream' : 'unary';
 }
 
 function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {

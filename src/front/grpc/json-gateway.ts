@@ -6,7 +6,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
+import { errorName, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, Method } from '../../grpc/methods.js';
 import { ProtobufError } from '../../grpc/protobuf.js';
 import { foreignPageFault } from '../base/foreign-page.js';
@@ -155,15 +155,23 @@ class JsonCall implements Call<never> {
   /** The beginning of the coming reply: one open list, in parts. */
   readonly #parts: Buffer[] = [];
   #partsBytes = 0;
+  /** Counts the end of the call; null: that is done. */
+  #counted: ((code: number) => void) | null;
 
   constructor({ request, response, client }: Exchange, method: Method, style: JsonStyle) {
     this.client = client;
     this.#response = response;
     this.#method = method;
     this.#style = style;
+    const begun = method.meter?.begin() ?? 0;
+    this.#counted = (code) => {
+      this.#counted = null;
+      method.meter?.end(begun, errorName(code));
+    };
     // A response that waits behind another one on its connection gets no event when that closes.
     const { socket } = request;
     const closed = (): void => {
+      this.#counted?.(statusCode.cancelled);
       if (!response.writableEnded) this.#left();
     };
     this.#socket = socket.once('close', closed);
@@ -197,7 +205,9 @@ class JsonCall implements Call<never> {
   }
 
   end(): void {
-    if (!this.isOver) this.#response.end();
+    if (this.isOver) return;
+    this.#counted?.(statusCode.ok);
+    this.#response.end();
   }
 
   addToReply(part: never): void {
@@ -223,11 +233,13 @@ class JsonCall implements Call<never> {
       'content-length': this.#partsBytes + last.length,
     });
     for (const part of this.#parts) this.#response.write(part);
+    this.#counted?.(statusCode.ok);
     this.#response.end(last);
   }
 
   fail(error: GrpcError): void {
     if (this.isOver) return;
+    this.#counted?.(error.code);
     if (!this.#response.headersSent) sendError(this.#response, error);
     else this.#response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
   }

@@ -1,25 +1,27 @@
 /**
  * HTTP pages for monitoring: `/health` and `/ready` for tools that start and replace servers,
  * `/metrics` for Prometheus, `/status` for programs. They are read-only and contain no keys, values
- * or records. They have no password: the address decides who can reach them.
+ * or records. They have no password: the address decides who can reach them. They have a port
+ * of their own. `/metrics` is also served on the ports for clients.
  *
  * Invariant: the number of open sockets is limited, and only the method and path of a request are
  * kept.
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { assert } from '../../base/assert.js';
+import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/meters.js';
 import type { Usage } from '../../base/usage.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { type Address, formatAddress } from '../../wire/bytes/addresses.js';
 import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
-import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import { foreignPageFault } from '../base/foreign-page.js';
 import type { Front } from '../base/front.js';
-import type { Metrics } from './metrics.js';
+import { Sampler } from './sampler.js';
 
 /** Maximum number of open sockets. */
 const connectionsMax = 64;
@@ -35,7 +37,9 @@ interface Page {
 }
 
 export interface HttpFrontDeps {
+  readonly clock: Clock;
   readonly log: Log;
+  readonly meters: Meters;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
   /** See `foreignPageFault`. */
@@ -47,16 +51,18 @@ export class HttpFront implements Front {
   readonly clients = 0;
   readonly #deps: HttpFrontDeps;
   #replica: ReplicaApi | null = null;
-  #metrics: Metrics | null = null;
+  readonly #sampler: Sampler;
   #server: Server | null = null;
   #address: Address | null = null;
 
   constructor(deps: HttpFrontDeps) {
     this.#deps = deps;
+    this.#sampler = new Sampler(deps.clock, () => this.#served.details());
   }
 
   serve(replica: ReplicaApi): void {
     this.#replica = replica;
+    this.#sampler.start();
   }
 
   /** The pages show the old replica until there is a new one. */
@@ -70,7 +76,7 @@ export class HttpFront implements Front {
    * not available; the pages then stay where they were. */
   async listen(address: Address | null): Promise<void> {
     const before = this.#address;
-    await this.close();
+    await this.#closePort();
     try {
       await this.#open(address);
     } catch (error) {
@@ -79,8 +85,25 @@ export class HttpFront implements Front {
     }
   }
 
+  /** Counts the bytes of a client's connection. */
+  count(socket: Socket): void {
+    this.#sampler.count(socket);
+  }
+
+  /** Answers a request on a port for clients. @returns false: it is not for these pages. */
+  answers(request: IncomingMessage, response: ServerResponse): boolean {
+    if (request.url?.split('?', 1)[0] !== '/metrics') return false;
+    void this.#answer(request, response);
+    return true;
+  }
+
   /** Closes the port and every socket. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    this.#sampler.stop();
+    return this.#closePort();
+  }
+
+  async #closePort(): Promise<void> {
     const server = this.#server;
     this.#server = null;
     this.#address = null;
@@ -93,10 +116,6 @@ export class HttpFront implements Front {
 
   async #open(address: Address | null): Promise<void> {
     if (address === null) return;
-    // Loaded only here, because most servers have no such pages.
-    const { Metrics } = await import('./metrics.js');
-    const status = (): ClusterStatus => this.#served.status();
-    this.#metrics ??= new Metrics({ status, usages: this.#deps.usages });
     const limits = { requestTimeout: requestMillisMax, headersTimeout: requestMillisMax };
     const server = createServer({ ...limits, maxHeaderSize: 8192 }, (request, response) => {
       void this.#answer(request, response);
@@ -152,8 +171,20 @@ export class HttpFront implements Front {
   }
 
   async #metricsPage(): Promise<Page> {
-    const metrics = this.#metrics as Metrics;
-    return { code: 200, type: metrics.contentType, body: await metrics.text() };
+    // Loaded only here, because many servers are never asked.
+    const { metricsText, metricsType } = await import('./metrics.js');
+    const replica = this.#served;
+    const { roundTrips, traffic } = this.#sampler;
+    const body = await metricsText({
+      status: replica.status(),
+      details: replica.details(),
+      revision: replica.revision,
+      usages: this.#deps.usages(),
+      meters: this.#deps.meters,
+      roundTrips,
+      traffic,
+    });
+    return { code: 200, type: metricsType, body };
   }
 
   /** An error in a page affects only that page, not the server. */

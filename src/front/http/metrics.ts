@@ -1,193 +1,230 @@
 /**
- * The metrics of a server for Prometheus: the state of its cluster as in `quorate status`, the use
- * of each limit, and its process. Values are read only when they are requested, so they cost
- * nothing in between.
+ * The metrics of a server for Prometheus: the state of its cluster as in `quorate status`, its
+ * requests, the use of each limit, and its process. Some appear a second time under the names that
+ * etcd's dashboards and alerts query (docs/monitoring.md).
  *
  * Invariant: metrics contain names of members, but no key, value, record or secret.
  */
 
-import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { collectDefaultMetrics, Registry } from 'prom-client';
+import type { Histogram, Meters, RequestMeter } from '../../base/meters.js';
 import type { Usage } from '../../base/usage.js';
+import type { ReplicaDetails } from '../../replica/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import { Exposition, type Labels } from './exposition.js';
 
-/** Where the values come from. */
-export interface MetricSources {
-  status(): ClusterStatus;
-  usages(): readonly Usage[];
+/** The state of a server at one moment. */
+export interface MetricValues {
+  readonly status: ClusterStatus;
+  readonly details: ReplicaDetails;
+  readonly revision: number;
+  readonly usages: readonly Usage[];
+  readonly meters: Meters;
+  /** By the name of the other member. */
+  readonly roundTrips: ReadonlyMap<string, Histogram>;
+  /** Bytes on connections for gRPC and HTTP. */
+  readonly traffic: { readonly received: number; readonly sent: number };
 }
 
-/** The metrics of one server. */
-export class Metrics {
-  readonly #known = new Registry();
-  readonly #sources: MetricSources;
+/** The MIME type of `metricsText`. */
+export const metricsType = Registry.PROMETHEUS_CONTENT_TYPE;
 
-  constructor(sources: MetricSources) {
-    this.#sources = sources;
-    collectDefaultMetrics({ register: this.#known });
-    this.#reportCluster();
-    this.#reportMembers();
-    this.#reportClocks();
-    this.#reportBackup();
-    this.#reportUsage();
-  }
+/** Shared by all servers of a process, because its observers never stop. */
+const ofProcess = new Registry();
+collectDefaultMetrics({ register: ofProcess });
 
-  /** The MIME type of `text`. */
-  get contentType(): string {
-    return this.#known.contentType;
+/** All metrics, in Prometheus' text format. */
+export async function metricsText(values: MetricValues): Promise<string> {
+  const page = new Exposition();
+  for (const add of [addCluster, addMembers, addWork, addLimits, addGrpc, addEtcd]) {
+    add(page, values);
   }
-
-  /** All metrics, in Prometheus' text format. */
-  text(): Promise<string> {
-    return this.#known.metrics();
-  }
-
-  /** One value each, for this server. */
-  #reportCluster(): void {
-    const report = (name: string, help: string, read: (status: ClusterStatus) => number): void => {
-      const { status } = this.#sources;
-      new Gauge({
-        name: `quorate_${name}`,
-        help,
-        registers: [this.#known],
-        collect() {
-          this.set(read(status()));
-        },
-      });
-    };
-    report('is_leader', 'Whether this server leads: 1 or 0', ({ self }) => Number(leads(self)));
-    report('has_leader', 'Whether this server knows a leader: 1 or 0', ({ leader }) =>
-      Number(leader !== null),
-    );
-    report('term', 'Raft term', ({ term }) => term);
-    report('commit_index', 'Last log entry known to be committed', (status) => status.commitIndex);
-    report('applied_index', 'Last log entry applied on this server', (status) => {
-      return status.appliedIndex;
-    });
-    report('last_index', 'Last log entry on this server', ({ lastIndex }) => lastIndex);
-    report('fault_tolerance', 'How many more voters may fail', (status) => status.faultTolerance);
-    report('alarm', 'Whether a problem needs an operator: 1 or 0', ({ self }) =>
-      Number(self.alarm !== null),
-    );
-    report('clients', 'Clients connected to this server', ({ self }) => self.clients ?? 0);
-    this.#reportScrub(report);
-  }
-
-  /** The scrubbing of files. */
-  #reportScrub(
-    report: (name: string, help: string, read: (status: ClusterStatus) => number) => void,
-  ): void {
-    report('scrub_rounds', 'Completed scrubs of all files since the start', ({ self }) => {
-      return self.scrub?.rounds ?? 0;
-    });
-    report('scrub_percent', 'Progress of the current scrub', ({ self }) => {
-      return self.scrub?.percent ?? 0;
-    });
-    report('damaged_places', 'Damaged places found in the files of this server', ({ self }) => {
-      return self.scrub?.damagedPlaces ?? 0;
-    });
-  }
-
-  /** One value for each member, as this server sees it. */
-  #reportMembers(): void {
-    const { status } = this.#sources;
-    const registers = [this.#known];
-    new Gauge({
-      name: 'quorate_member_up',
-      help: 'Whether this server sees the member as alive: 1 or 0',
-      labelNames: ['member', 'role'],
-      registers,
-      collect() {
-        this.reset();
-        for (const { name, role, health } of status().members) {
-          this.set({ member: name, role }, Number(health === 'alive'));
-        }
-      },
-    });
-    new Gauge({
-      name: 'quorate_member_missing_entries',
-      help: 'Log entries that the member does not have on disk yet; only the leader reports it',
-      labelNames: ['member'],
-      registers,
-      collect() {
-        this.reset();
-        const { members, lastIndex } = status();
-        for (const { name, matchIndex } of members) {
-          if (matchIndex !== null) this.set({ member: name }, Math.max(0, lastIndex - matchIndex));
-        }
-      },
-    });
-  }
-
-  /** The offsets of the members' clocks that this server measured. */
-  #reportClocks(): void {
-    const { status } = this.#sources;
-    new Gauge({
-      name: 'quorate_member_clock_offset_seconds',
-      help: 'How far the wall clock of a member is ahead of the median of all',
-      labelNames: ['member'],
-      registers: [this.#known],
-      collect() {
-        this.reset();
-        for (const { name, clockOffsetMillis } of status().members) {
-          if (clockOffsetMillis !== null) this.set({ member: name }, clockOffsetMillis / 1000);
-        }
-      },
-    });
-  }
-
-  /** Has no value while there is no backup. */
-  #reportBackup(): void {
-    const { status } = this.#sources;
-    new Gauge({
-      name: 'quorate_backup_age_seconds',
-      help: 'Age of the last good scheduled backup of the cluster',
-      labelNames: ['by'],
-      registers: [this.#known],
-      collect() {
-        this.reset();
-        const { ageMillis, server } = status().backup ?? {};
-        if (typeof ageMillis === 'number') this.set({ by: server ?? '' }, ageMillis / 1000);
-      },
-    });
-  }
-
-  /** The use of each limit, by name. */
-  #reportUsage(): void {
-    const { usages } = this.#sources;
-    const registers = [this.#known];
-    const labelNames = ['of'] as const;
-    for (const unit of ['bytes', 'items'] as const) {
-      const report = (name: string, help: string, read: (usage: Usage) => number): void => {
-        new Gauge({
-          name: `quorate_${name}_${unit}`,
-          help,
-          labelNames,
-          registers,
-          collect() {
-            for (const usage of usages()) {
-              if (usage.unit === unit) this.set({ of: usage.name }, read(usage));
-            }
-          },
-        });
-      };
-      report('used', 'Current use of a limited resource', ({ used }) => used);
-      report('limit', 'Limit of the resource', ({ limit }) => limit);
-    }
-    new Counter({
-      name: 'quorate_overflows_total',
-      help: 'How often something was rejected, dropped or closed because the limit was reached',
-      labelNames,
-      registers,
-      collect() {
-        this.reset();
-        for (const { name, overflows } of usages()) {
-          if (overflows !== null) this.inc({ of: name }, overflows);
-        }
-      },
-    });
-  }
+  return page.text + (await ofProcess.metrics());
 }
 
-function leads({ role }: ClusterStatus['self']): boolean {
-  return role === 'leader';
+function addCluster(page: Exposition, { status, details, revision, meters }: MetricValues): void {
+  const { self, leader, backup, version, cluster } = status;
+  const gauge = (name: string, help: string, value: number | boolean): void =>
+    page.gauge(`quorate_${name}`, help, value);
+  page.gauge('quorate_info', 'Name and version of this server; always 1', [
+    [{ server: self.name, cluster_name: cluster, version }, 1],
+  ]);
+  gauge('is_leader', 'Whether this server leads: 1 or 0', self.role === 'leader');
+  gauge('has_leader', 'Whether this server knows a leader: 1 or 0', leader !== null);
+  page.counter('quorate_leader_changes_total', 'Leaders seen', meters.leaderChanges);
+  gauge('term', 'Raft term', status.term);
+  gauge('commit_index', 'Last log entry known to be committed', status.commitIndex);
+  gauge('applied_index', 'Last log entry applied on this server', status.appliedIndex);
+  gauge('last_index', 'Last log entry on this server', status.lastIndex);
+  gauge('fault_tolerance', 'How many more voters may fail', status.faultTolerance);
+  gauge('alarm', 'Whether a problem needs an operator: 1 or 0', self.alarm !== null);
+  gauge('clients', 'Clients connected to this server', self.clients ?? 0);
+  gauge('keys', 'Keys in the store', details.keys);
+  gauge('revision', 'Revision of the store', revision);
+  gauge('streams', 'Streams in the store', details.streams);
+  gauge('scrub_rounds', 'Completed scrubs of all files since the start', self.scrub?.rounds ?? 0);
+  gauge('scrub_percent', 'Progress of the current scrub', self.scrub?.percent ?? 0);
+  gauge('damaged_places', 'Damaged places in the files', self.scrub?.damagedPlaces ?? 0);
+  page.gauge(
+    'quorate_backup_age_seconds',
+    'Age of the last good scheduled backup of the cluster',
+    backup?.ageMillis == null ? [] : [[{ by: backup.server ?? '' }, backup.ageMillis / 1000]],
+  );
+}
+
+function addMembers(page: Exposition, { status, roundTrips }: MetricValues): void {
+  // While a member replaces its former self, two have one name. The later one counts.
+  const members = [...new Map(status.members.map((member) => [member.name, member])).values()];
+  page.gauge(
+    'quorate_member_up',
+    'Whether this server sees the member as alive: 1 or 0',
+    members.map(({ name, role, health }) => [{ member: name, role }, health === 'alive']),
+  );
+  page.gauge(
+    'quorate_member_missing_entries',
+    'Log entries that the member does not have on disk yet; only the leader reports it',
+    members.flatMap(({ name, matchIndex }) =>
+      matchIndex === null ? [] : [[{ member: name }, Math.max(0, status.lastIndex - matchIndex)]],
+    ),
+  );
+  page.gauge(
+    'quorate_member_clock_offset_seconds',
+    'How far the wall clock of a member is ahead of the median of all',
+    members.flatMap(({ name, clockOffsetMillis: millis }) =>
+      millis === null ? [] : [[{ member: name }, millis / 1000]],
+    ),
+  );
+  page.histogram(
+    'quorate_member_round_trip_seconds',
+    'Round-trip time from this server to the member',
+    [...roundTrips].map(([member, times]) => [{ member }, times]),
+  );
+}
+
+function addWork(page: Exposition, { meters }: MetricValues): void {
+  const used = meters.methods.filter(({ started }) => started > 0);
+  const labels = ({ name: { protocol, service, method } }: RequestMeter): Labels => {
+    return { protocol, method: service === '' ? method : `${service}/${method}` };
+  };
+  page.counter(
+    'quorate_requests_total',
+    'Requests that have ended, by their result',
+    used.flatMap((meter) =>
+      resultsOf(meter).map(([result, count]) => [{ ...labels(meter), result }, count] as const),
+    ),
+  );
+  page.histogram(
+    'quorate_request_duration_seconds',
+    'Time from a request to its answer, without streams',
+    used.filter(isUnary).map((meter) => [labels(meter), meter.durations]),
+  );
+  page.counter(
+    'quorate_proposals_failed_total',
+    'Attempts to write that got no answer from the state machine',
+    meters.failedProposals,
+  );
+  page.histogram('quorate_log_sync_duration_seconds', 'Time of a write to the log', meters.syncs);
+  page.histogram('quorate_apply_duration_seconds', 'Time to apply a batch', meters.applies);
+  page.counter('quorate_peer_bytes_total', 'Bytes of messages between servers', [
+    [{ direction: 'received' }, meters.peerBytesReceived],
+    [{ direction: 'sent' }, meters.peerBytesSent],
+  ]);
+}
+
+function addLimits(page: Exposition, { usages }: MetricValues): void {
+  for (const unit of ['bytes', 'items'] as const) {
+    const all = usages.filter((usage) => usage.unit === unit);
+    const series = (part: 'used' | 'limit') =>
+      all.map((usage) => [{ of: usage.name }, usage[part]] as const);
+    page.gauge(`quorate_used_${unit}`, 'Current use of a limited resource', series('used'));
+    page.gauge(`quorate_limit_${unit}`, 'Limit of the resource', series('limit'));
+  }
+  page.counter(
+    'quorate_overflows_total',
+    'How often something was rejected, dropped or closed because the limit was reached',
+    usages.flatMap(({ name, overflows }) =>
+      overflows === null ? [] : [[{ of: name }, overflows]],
+    ),
+  );
+}
+
+/** The names and labels of go-grpc-middleware, which etcd uses. Unused methods have counters too,
+ * because dashboards subtract one from the other. */
+function addGrpc(page: Exposition, { meters }: MetricValues): void {
+  const all = meters.methods.filter(({ name }) => name.protocol === 'grpc');
+  const labels = ({ name }: RequestMeter): Labels => {
+    return { grpc_method: name.method, grpc_service: name.service, grpc_type: name.type };
+  };
+  page.counter(
+    'grpc_server_started_total',
+    'Calls that have begun',
+    all.map((meter) => [labels(meter), meter.started]),
+  );
+  page.counter(
+    'grpc_server_handled_total',
+    'Calls that have ended, by their status',
+    all.flatMap((meter) =>
+      resultsOf(meter).map(([code, n]) => [{ grpc_code: code, ...labels(meter) }, n] as const),
+    ),
+  );
+  page.histogram(
+    'grpc_server_handling_seconds',
+    'Time from a call to its answer, without streams',
+    all.filter((one) => isUnary(one) && one.started > 0).map((one) => [labels(one), one.durations]),
+  );
+}
+
+function addEtcd(page: Exposition, values: MetricValues): void {
+  const { status, details, meters, usages, traffic, roundTrips } = values;
+  const { self, members } = status;
+  const usage = (name: string): Usage | undefined => usages.find((one) => one.name === name);
+  const same = (name: string): string => `The same as quorate_${name}`;
+  const gauges: Readonly<Record<string, readonly [string, number | boolean]>> = {
+    server_has_leader: [same('has_leader'), status.leader !== null],
+    server_is_leader: [same('is_leader'), self.role === 'leader'],
+    server_is_learner: [
+      'Whether this member has no vote: 1 or 0',
+      members.some(({ memberId, role }) => memberId === self.memberId && role !== 'voter'),
+    ],
+    server_proposals_committed_total: [same('commit_index'), status.commitIndex],
+    server_proposals_applied_total: [same('applied_index'), status.appliedIndex],
+    server_proposals_pending: ['Writes that wait for an answer', usage('requests')?.used ?? 0],
+    debugging_mvcc_keys_total: [same('keys'), details.keys],
+    debugging_mvcc_current_revision: [same('revision'), values.revision],
+  };
+  for (const [name, [help, value]] of Object.entries(gauges))
+    page.gauge(`etcd_${name}`, help, value);
+  const state = usage('state');
+  if (state !== undefined) {
+    const size = 'Memory that the stored data takes';
+    page.gauge('etcd_mvcc_db_total_size_in_bytes', size, Math.ceil(state.used));
+    page.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', size, Math.ceil(state.used));
+    page.gauge('etcd_server_quota_backend_bytes', 'Limit of the stored data', state.limit);
+  }
+  const counters: Readonly<Record<string, readonly [string, number]>> = {
+    server_leader_changes_seen: [same('leader_changes_total'), meters.leaderChanges],
+    server_proposals_failed: [same('proposals_failed_total'), meters.failedProposals],
+    network_client_grpc_received_bytes: ['Bytes from clients of gRPC and HTTP', traffic.received],
+    network_client_grpc_sent_bytes: ['Bytes to clients of gRPC and HTTP', traffic.sent],
+    network_peer_received_bytes: ['Bytes from other servers', meters.peerBytesReceived],
+    network_peer_sent_bytes: ['Bytes to other servers', meters.peerBytesSent],
+  };
+  for (const [name, [help, value]] of Object.entries(counters)) {
+    page.counter(`etcd_${name}_total`, help, value);
+  }
+  const syncs = same('log_sync_duration_seconds');
+  page.histogram('etcd_disk_wal_fsync_duration_seconds', syncs, meters.syncs);
+  page.histogram(
+    'etcd_network_peer_round_trip_time_seconds',
+    same('member_round_trip_seconds'),
+    [...roundTrips].map(([member, times]) => [{ To: member }, times]),
+  );
+}
+
+function isUnary({ name }: RequestMeter): boolean {
+  return name.type === 'unary';
+}
+
+function resultsOf({ succeeded, failed }: RequestMeter): readonly (readonly [string, number])[] {
+  return [['OK', succeeded], ...failed];
 }

@@ -10,7 +10,7 @@
 
 import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { leasesPerCommandMax } from '../../base/limits.js';
+import type { RequestMeter } from '../../base/meters.js';
 import type { StreamState } from '../../machine/commands/commands.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
@@ -38,6 +38,7 @@ import type {
 } from '../../wire/client/client-messages.js';
 import type { ClientLimit } from '../base/client-limit.js';
 import { type FollowRequest, Follows } from '../base/follows.js';
+import { Alike } from './alike.js';
 import { commandFault } from './command-fault.js';
 import type { NativeFrontDeps, NativeFrontSettings } from './native-options.js';
 
@@ -93,6 +94,7 @@ export type ClientLimits = Readonly<Record<'requests' | 'follows' | 'watches', C
 export interface NativeConnectionDeps extends NativeFrontDeps {
   readonly replica: ReplicaApi;
   readonly limits: ClientLimits;
+  readonly meterOf: (method: string) => RequestMeter;
 }
 
 /** Serves one client stream. */
@@ -303,7 +305,12 @@ export class NativeConnection {
       return;
     }
     this.#inflight += 1;
-    this.#deps.replica.execute(command, (outcome) => this.#executed(id, outcome));
+    const meter = this.#deps.meterOf('write');
+    const begun = meter.begin();
+    this.#deps.replica.execute(command, (outcome) => {
+      meter.end(begun, errorCodeOf(outcome));
+      this.#executed(id, outcome);
+    });
   }
 
   #executed(id: number, outcome: CommandOutcome): void {
@@ -336,24 +343,30 @@ export class NativeConnection {
       type === 'tail' || type === 'lease' || (type === 'readKeys' && isOfOneKey(request.op));
     const weight = isSmall ? 1 : rowsWeight;
     this.#readWeight += weight;
+    const meter = this.#deps.meterOf(type);
+    const begun = meter.begin();
+    const done = (outcome: Outcome<ClientReply>): void => {
+      meter.end(begun, outcome.ok ? null : outcome.error.code);
+      this.#read(id, weight, outcome);
+    };
     // A linearizable read includes all earlier commits, and so everything seen before.
     if (request.consistency === 'linearizable' || this.#seenIndex <= replica.appliedIndex) {
-      this.#performRead(request, weight);
+      this.#performRead(request, done);
       return;
     }
     replica.whenApplied(this.#seenIndex, (error) => {
-      if (error === null) this.#performRead(request, weight);
-      else this.#read(id, weight, { ok: false, error });
+      if (error === null) this.#performRead(request, done);
+      else done({ ok: false, error });
     });
   }
 
-  #performRead(request: ReadRequest, weight: number): void {
+  #performRead(request: ReadRequest, done: (outcome: Outcome<ClientReply>) => void): void {
     const { replica } = this.#deps;
     const { id, type, consistency } = request;
     const answer =
       <T>(reply: (value: T) => ClientReply) =>
       (outcome: Outcome<T>) =>
-        this.#read(id, weight, outcome.ok ? { ok: true, value: reply(outcome.value) } : outcome);
+        done(outcome.ok ? { ok: true, value: reply(outcome.value) } : outcome);
     switch (type) {
       case 'read': {
         const records = answer<RecordsRead>((read) => ({ type: 'records', id, ...read }));
@@ -523,6 +536,11 @@ export class NativeConnection {
   }
 }
 
+function errorCodeOf(outcome: CommandOutcome): string | null {
+  if (!outcome.ok) return outcome.error.code;
+  return outcome.value.kind === 'refused' ? outcome.value.error.code : null;
+}
+
 function isOfOneKey(op: RangeOp | TxnOp): boolean {
   return op.op === 'range' && op.end === null;
 }
@@ -536,46 +554,5 @@ function replyFrame(reply: ClientReply): Uint8Array {
     if (!(error instanceof WireError)) throw error;
     const message = `the answer cannot be sent: ${error.message}; ask for less at a time`;
     return encodeReply({ type: 'refused', id: reply.id, error: { code: 'TOO_LARGE', message } });
-  }
-}
-
-type Changes = Parameters<WatchListener['reported']>[1];
-
-/** Maximum number of further watches in one message: as many as one list of numbers holds. */
-const othersMax = leasesPerCommandMax;
-
-/** Joins equal messages for several watches of one client: a change of a key with 500 watches is
- * encoded and sent once, with the ids of all. It keeps the last message until another one comes, so
- * the order of messages does not change. */
-class Alike {
-  #changes: Changes | null = null;
-  #id = 0;
-  #others: number[] = [];
-
-  /** Adds a watch to the last message. @returns false if its changes are not the same. */
-  join(id: number, { revision, rows, more }: Changes): boolean {
-    const last = this.#changes;
-    if (last === null || last.rows !== rows) return false;
-    const isSame = last.revision === revision && last.more === more;
-    if (!isSame || this.#others.length >= othersMax) return false;
-    this.#others.push(id);
-    return true;
-  }
-
-  /** Begins a message for one watch. The last message must have been taken before. */
-  begin(id: number, changes: Changes): void {
-    this.#changes = changes;
-    this.#id = id;
-  }
-
-  /** The message that was not sent yet; null: none. */
-  take(): ClientReply | null {
-    const changes = this.#changes;
-    if (changes === null) return null;
-    this.#changes = null;
-    const [id, others] = [this.#id, this.#others];
-    if (others.length === 0) return { type: 'watched', id, ...changes };
-    this.#others = [];
-    return { type: 'watchedAlike', id, others, ...changes };
   }
 }

@@ -5,6 +5,7 @@
 
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { Meters, type RequestMeter } from '../../base/meters.js';
 import type { Usage } from '../../base/usage.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { ClientStream } from '../../transport/api/transport.js';
@@ -35,6 +36,7 @@ export class NativeFront implements Front {
   readonly #settings: NativeFrontSettings;
   readonly #deps: NativeFrontDeps;
   readonly #limits: ClientLimits;
+  readonly #meterOf: (method: string) => RequestMeter;
   /** The connections, with when each came, monotonic milliseconds. */
   readonly #connections = new Map<NativeConnection, number>();
   /** Null: no client is served now. */
@@ -44,6 +46,7 @@ export class NativeFront implements Front {
   constructor(options: NativeFrontOptions, deps: NativeFrontDeps) {
     this.#settings = { ...nativeFrontDefaults, ...options };
     this.#deps = deps;
+    this.#meterOf = (deps.meters ?? new Meters(deps.clock)).protocol('native');
     const { inflightRequestsMax, followsMax, watchesMax } = this.#settings;
     this.#limits = {
       requests: new ClientLimit('client-requests', inflightRequestsMax),
@@ -77,7 +80,8 @@ export class NativeFront implements Front {
     const served = this.#served;
     if (served === null) return stream.close();
     const { clock, log } = this.#deps;
-    const deps = { clock, log, replica: served.replica, limits: this.#limits };
+    const shared = { limits: this.#limits, meterOf: this.#meterOf };
+    const deps = { clock, log, replica: served.replica, ...shared };
     const connection = new NativeConnection(stream, this.#settings, deps);
     this.#connections.set(connection, clock.monotonicMillis());
     connection.onEnd((reason) => {

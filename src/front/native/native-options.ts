@@ -5,6 +5,7 @@
 import type { Clock } from '../../base/clock.js';
 import { recordBytesMaxDefault } from '../../base/limits.js';
 import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/meters.js';
 
 /** The limits for each client. */
 export interface NativeFrontOptions {
@@ -46,4 +47,6 @@ export const nativeFrontDefaults: NativeFrontSettings = Object.freeze({
 export interface NativeFrontDeps {
   readonly clock: Clock;
   readonly log: Log;
+  /** @default nobody reads the counts */
+  readonly meters?: Meters;
 }

@@ -50,6 +50,8 @@ interface ServerRun {
   /** When the state began, monotonic milliseconds. */
   since: number;
   reporters: string[];
+  /** For operators: `reporters`, but they outlast the death. */
+  accusers: readonly string[];
 }
 
 /** The states of all other members. */
@@ -76,7 +78,7 @@ export class Liveness {
     for (const [peerId, { sequence, leaving }] of members) {
       if (this.#statuses.has(peerId)) continue;
       const state = sequence === 0 ? 'unknown' : leaving ? 'left' : 'alive';
-      this.#statuses.set(peerId, { state, sequence, since: now, reporters: [] });
+      this.#statuses.set(peerId, { state, sequence, since: now, reporters: [], accusers: [] });
     }
     this.#count();
   }
@@ -101,11 +103,13 @@ export class Liveness {
     if (status.state === 'dead' || status.state === 'left') return 'known';
     if (update.kind === 'dead') {
       this.#enter(status, 'dead', now);
+      if (status.accusers.length === 0) status.accusers = [update.reporter];
       return 'news';
     }
     if (status.state !== 'suspect') {
       this.#enter(status, 'suspect', now);
       status.reporters = [update.reporter];
+      status.accusers = status.reporters;
       return 'news';
     }
     // Further reporters change nothing, so their updates are not passed on.
@@ -156,6 +160,11 @@ export class Liveness {
     return this.#statuses.get(peerId)?.sequence ?? 0;
   }
 
+  /** The peers that are known to suspect a member, or to have suspected it before its death. */
+  suspectedBy(peerId: string): readonly string[] {
+    return this.#statuses.get(peerId)?.accusers ?? [];
+  }
+
   /** The current suspicion or death report about a member; null: none. */
   updateOf(subject: string): MembershipUpdate | null {
     const status = this.#statuses.get(subject);
@@ -183,6 +192,7 @@ export class Liveness {
     status.state = state;
     status.since = now;
     status.reporters = [];
+    if (state !== 'dead') status.accusers = [];
     this.#count();
   }
 

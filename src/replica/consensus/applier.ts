@@ -10,6 +10,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
+import type { Meters } from '../../base/meters.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
@@ -43,6 +44,8 @@ export interface ApplierDeps {
   /** The newest machine version that this program supports. */
   readonly newestVersion: number;
   readonly listener: AppliedListener;
+  /** @default nothing is measured */
+  readonly meters?: Meters | undefined;
 }
 
 /** Applies the log of one member. */
@@ -69,8 +72,9 @@ export class Applier {
 
   #slice(): void {
     if (this.#stopped) return;
-    const { machine, clock, listener } = this.#deps;
-    const until = clock.monotonicMillis() + sliceMillisMax;
+    const { machine, clock, listener, meters } = this.#deps;
+    const begun = clock.monotonicMillis();
+    const until = begun + sliceMillisMax;
     const before = machine.appliedIndex;
     while (machine.appliedIndex < this.#target) {
       const first = machine.appliedIndex + 1;
@@ -87,7 +91,9 @@ export class Applier {
         break;
       }
     }
-    if (machine.appliedIndex > before) listener.sliceEnded(machine.appliedIndex);
+    if (machine.appliedIndex === before) return;
+    meters?.applies.add(clock.monotonicMillis() - begun);
+    listener.sliceEnded(machine.appliedIndex);
   }
 
   #resume(): void {

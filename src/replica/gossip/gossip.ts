@@ -223,6 +223,11 @@ export class Gossip implements GossipOfMembers, RecordSource {
     };
   }
 
+  /** The names of members that suspect a peer. */
+  suspectedBy(peer: PeerId): readonly string[] {
+    return this.#liveness.suspectedBy(peer).map((reporter) => this.#nameOf(reporter));
+  }
+
   record(peer: PeerId): MemberRecord | null {
     if (peer === this.#deps.transport.self) return this.#own.signed.record;
     return this.#table.get(peer)?.record ?? null;

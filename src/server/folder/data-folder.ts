@@ -63,7 +63,7 @@ export interface FolderOptions {
   readonly scrubBytesPerSecond?: number;
 }
 
-export interface FolderDeps {
+export interface FolderDeps extends Pick<WalDeps, 'meters'> {
   readonly clock: Clock;
   readonly log: Log;
   /** Called when the log could not be written. It must end the process at once. */
@@ -414,9 +414,10 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   }
 
   #walDeps(): WalDeps {
-    const { disk, clock, log, fatal } = this.#deps;
+    const { disk, clock, log, fatal, meters } = this.#deps;
     return {
       disk,
+      meters,
       checksum,
       clock,
       log,

@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/meters.js';
 import type { Checksum, Disk, DiskError } from '../disk/disk.js';
 
 /** Options of the write-ahead log. */
@@ -54,6 +55,8 @@ export interface WalDeps {
    * is on the same disk, and was synced by this process. Creating one takes half a second or more.
    */
   readonly prepared?: string | null;
+  /** @default nothing is measured */
+  readonly meters?: Meters | undefined;
 }
 
 /** Default length of a segment, bytes. */

@@ -13,6 +13,7 @@
 import { assert } from '../../base/assert.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import { frameBytesMax } from '../../base/limits.js';
+import type { Histogram } from '../../base/meters.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
 import { encodeEntries } from '../../wire/log/entry-codec.js';
 import type { DiskError, DiskFile } from '../disk/disk.js';
@@ -118,7 +119,7 @@ export class Wal implements LogStore {
     const files = { nextSegmentId: segmentId + 1, hasSpare, hasReserve };
     this.#space = new DiskSpaceGuard(options, { disk, clock: deps.clock, stuck, failed }, files);
     this.#builder = new WriteBuilder(checksum);
-    this.#timer = new WriteTimer(deps.clock);
+    this.#timer = new WriteTimer(deps.clock, deps.meters?.syncs);
     this.#needsMark = start.needsMark;
     this.#maybePrepareSpare();
     this.#maybeArmMark();
@@ -423,13 +424,15 @@ export class Wal implements LogStore {
  */
 export class WriteTimer {
   readonly #clock: Clock;
+  readonly #durations: Histogram | undefined;
   #count = 0;
   #millis = 0;
   /** Start of the write in flight; null if there is none. */
   #begunAt: number | null = null;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, durations?: Histogram) {
     this.#clock = clock;
+    this.#durations = durations;
   }
 
   /** A write starts. */
@@ -440,7 +443,9 @@ export class WriteTimer {
 
   /** The write has ended. */
   ended(): void {
-    this.#millis += this.#inFlightMillis();
+    const millis = this.#inFlightMillis();
+    this.#millis += millis;
+    this.#durations?.add(millis);
     this.#begunAt = null;
   }
 

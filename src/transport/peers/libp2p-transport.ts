@@ -8,6 +8,7 @@
  * and never after `stop`.
  */
 
+import { Meters } from '../../base/meters.js';
 import '../patches/node-shim.js';
 import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -72,6 +73,8 @@ export interface TransportDeps {
   readonly run?: string;
   /** Serves connections that speak HTTP, on the same port. @default they are closed */
   readonly http?: HttpHandler;
+  /** @default nobody reads the counts */
+  readonly meters?: Meters;
 }
 
 /**
@@ -87,6 +90,7 @@ class LibP2pTransport implements MeasuredTransport {
   readonly #options: CompleteOptions;
   readonly #clock: Clock;
   readonly #log: Log;
+  readonly #meters: Meters;
   readonly #flusher: TurnFlusher;
   readonly #gate: InboundGate;
   readonly #dialler: Dialler;
@@ -117,6 +121,7 @@ class LibP2pTransport implements MeasuredTransport {
     this.#queues = new ChannelUsage(options);
     this.#clock = deps.clock;
     this.#log = deps.log;
+    this.#meters = deps.meters ?? new Meters(deps.clock);
     this.#flusher = new TurnFlusher(deps.clock);
     this.#dialler = new Dialler({
       clock: deps.clock,
@@ -255,6 +260,7 @@ class LibP2pTransport implements MeasuredTransport {
   send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean {
     const isTaken = this.#links.find(peer)?.current?.send(channel, frames) ?? false;
     if (isTaken && channel === 'gossip') this.#gossipCount.add(frames);
+    if (isTaken) for (const { length } of frames) this.#meters.peerBytesSent += length;
     return isTaken;
   }
 
@@ -434,8 +440,10 @@ class LibP2pTransport implements MeasuredTransport {
       answered: (connection, question) =>
         this.#links.of(connection.peer).clones.answered(connection, question),
       cloned: (connection, notice) => this.#handlers?.cloned(connection.peer, notice),
-      frames: (connection, channel, frames) =>
-        this.#handlers?.frames(connection.peer, channel, frames),
+      frames: (connection, channel, frames) => {
+        for (const { length } of frames) this.#meters.peerBytesReceived += length;
+        this.#handlers?.frames(connection.peer, channel, frames);
+      },
       joined: (connection, second) => {
         this.#seconds.set(second, connection);
         this.#gate.used(second);

@@ -1,0 +1,139 @@
+/**
+ * What a server counts and times while it works. The metrics and the console read it.
+ *
+ * Invariant: a request costs a few additions. Nothing here allocates memory or builds a text for
+ * one, and under load only a sample of the requests reads the clock.
+ */
+
+import type { Clock } from './clock.js';
+
+/** The upper bounds of the buckets, milliseconds: 0.125 to 8192. They include those of etcd. */
+export const bucketBoundsMillis: readonly number[] = Array.from(
+  { length: 17 },
+  (_, at) => (1 << at) / 8,
+);
+
+/** Counts durations in buckets. */
+export class Histogram {
+  /** One for each bound, and one for the rest. Each has only its own durations. */
+  readonly counts = new Float64Array(bucketBoundsMillis.length + 1);
+  sumMillis = 0;
+
+  add(millis: number): void {
+    const eighths = Math.min(Math.ceil(millis * 8), 1 << bucketBoundsMillis.length);
+    const at = eighths <= 1 ? 0 : 32 - Math.clz32(eighths - 1);
+    this.counts[at] = (this.counts[at] as number) + 1;
+    this.sumMillis += millis;
+  }
+}
+
+/** So many requests of a method are timed in each second; of further ones, one in `sampleEvery`.
+ * Two readings of the clock take 0.1 µs, which is 2 % of the cheapest request. */
+const timedPerSecond = 1000;
+const sampleEvery = 16;
+
+/** A request that is not timed. */
+const untimed = -1;
+
+/** The names of a method, as the labels of its metrics. */
+export interface MethodName {
+  /** `grpc` includes its JSON form. */
+  readonly protocol: 'grpc' | 'native' | 'zookeeper';
+  readonly service: string;
+  readonly method: string;
+  /** gRPC's names. The duration of a stream is not measured. */
+  readonly type: 'unary' | 'server_stream' | 'bidi_stream';
+}
+
+/** The requests of one method. */
+export class RequestMeter {
+  readonly name: MethodName;
+  started = 0;
+  succeeded = 0;
+  /** By the name of the error. */
+  readonly failed = new Map<string, number>();
+  /** A request that was not timed counts as long as the last one that was. */
+  readonly durations = new Histogram();
+  readonly #clock: Pick<Clock, 'monotonicMillis'>;
+  #skip = 0;
+  #timed = 0;
+  #secondEndsAt = 0;
+  #lastMillis = 0;
+
+  constructor(name: MethodName, clock: Pick<Clock, 'monotonicMillis'>) {
+    this.name = name;
+    this.#clock = clock;
+  }
+
+  /** A request begins. @returns what `end` needs */
+  begin(): number {
+    this.started += 1;
+    if (this.#skip > 0) {
+      this.#skip -= 1;
+      return untimed;
+    }
+    const now = this.#clock.monotonicMillis();
+    if (now >= this.#secondEndsAt) {
+      this.#secondEndsAt = now + 1000;
+      this.#timed = 0;
+    }
+    this.#timed += 1;
+    if (this.#timed > timedPerSecond) this.#skip = sampleEvery - 1;
+    return now;
+  }
+
+  /** A request has ended. @param error one of a fixed set of names; null: it succeeded */
+  end(begun: number, error: string | null): void {
+    if (error === null) this.succeeded += 1;
+    else this.failed.set(error, (this.failed.get(error) ?? 0) + 1);
+    if (this.name.type !== 'unary') return;
+    if (begun !== untimed) this.#lastMillis = this.#clock.monotonicMillis() - begun;
+    this.durations.add(this.#lastMillis);
+  }
+}
+
+/** All meters of a server. They outlast its replicas. */
+export class Meters {
+  /** Writes to the log, each with its sync. */
+  readonly syncs = new Histogram();
+  /** Batches of entries that were applied together. */
+  readonly applies = new Histogram();
+  leaderChanges = 0;
+  /** Commands of this server's clients that did not reach the state machine, or may not have. */
+  failedProposals = 0;
+  /** Of messages between servers, without framing and encryption. */
+  peerBytesSent = 0;
+  peerBytesReceived = 0;
+  readonly #clock: Pick<Clock, 'monotonicMillis'>;
+  readonly #methods = new Map<string, RequestMeter>();
+
+  constructor(clock: Pick<Clock, 'monotonicMillis'>) {
+    this.#clock = clock;
+  }
+
+  get methods(): readonly RequestMeter[] {
+    return [...this.#methods.values()];
+  }
+
+  /** The meter of a method. Keep it, instead of asking for each request. */
+  method(name: MethodName): RequestMeter {
+    const key = `${name.protocol} ${name.service} ${name.method}`;
+    const meter = this.#methods.get(key) ?? new RequestMeter(name, this.#clock);
+    this.#methods.set(key, meter);
+    return meter;
+  }
+
+  /** For a protocol without services: returns the meter of a method, by one of a fixed set of
+   * names. It is fast enough for each request. */
+  protocol(protocol: MethodName['protocol']): (method: string) => RequestMeter {
+    const known = new Map<string, RequestMeter>();
+    return (method) => {
+      let meter = known.get(method);
+      if (meter === undefined) {
+        meter = this.method({ protocol, service: '', method, type: 'unary' });
+        known.set(method, meter);
+      }
+      return meter;
+    };
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * The dashboard, the alert rules and their documentation, checked against the metrics of a real
+ * server. Prometheus' own tool checks the rules, the queries and the format of the page.
+ */
+
+import { spawnSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import * as os from 'node:os';
+import * as path from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
+import { createServer } from '../../src/server/embed.js';
+import { GrpcClient } from '../front/grpc-client.js';
+
+const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));
+test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+
+const read = (file: string): string => fs.readFileSync(file, 'utf8');
+const alerts = read('docs/deploy/monitoring/alerts.yaml');
+const dashboard = read('docs/deploy/monitoring/dashboard.json');
+
+/** Runs promtool, from the PATH or from `make monitoring-deps`. Null: it is not installed. */
+function promtool(words: readonly string[], input = ''): string | null {
+  const tools = path.join(os.tmpdir(), 'quorate-tools-monitoring/usr/bin');
+  const env = { PATH: `${process.env['PATH']}:${tools}` };
+  const run = spawnSync('promtool', words, { env, input, encoding: 'utf8' });
+  if (run.error === undefined) return run.status === 0 ? '' : run.stdout + run.stderr;
+  console.log('skipped: promtool is missing (make monitoring-deps)');
+  return null;
+}
+
+/** The page of a server that has answered a few requests by each protocol. */
+let page = '';
+test.before(async () => {
+  const place = { listen: '127.0.0.1:0', mdns: false, data: path.join(folder, 'data') };
+  await using server = await createServer(place);
+  const [address = ''] = server.addresses;
+  await using client = await connect({ server });
+  await client.put('a', '1');
+  await client.get('a');
+  const post = (to: string, body: string) =>
+    fetch(`http://${address}/v3/kv/${to}`, { method: 'POST', body }).then((got) => got.text());
+  await post('put', '{"key":"Yg=="}');
+  await post('put', '{}');
+  const grpc = new GrpcClient(address);
+  await grpc.call('Status');
+  await grpc.failure('Put', {});
+  const watch = grpc.listen('Watch', { key: Buffer.from('a') });
+  watch.on('error', () => undefined);
+  await grpc.call('Status');
+  watch.cancel();
+  await grpc.call('Status');
+  grpc.close();
+  page = await (await fetch(`http://${address}/metrics`)).text();
+});
+
+function metric(series: string): number {
+  const line = page.split('\n').find((one) => one.startsWith(`${series} `));
+  return Number(line?.slice(series.length));
+}
+
+test('requests are counted by protocol, method and result, on the port for clients', () => {
+  const put = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"';
+  const own = 'protocol="grpc",method="quorate.v1.Quorate';
+  const expected = {
+    [`grpc_server_started_total{${put}}`]: 2,
+    [`grpc_server_handled_total{grpc_code="OK",${put}}`]: 1,
+    [`grpc_server_handled_total{grpc_code="InvalidArgument",${put}}`]: 1,
+    [`grpc_server_handling_seconds_bucket{${put},le="+Inf"}`]: 2,
+    [`quorate_requests_total{${own}/Status",result="OK"}`]: 3,
+    [`quorate_requests_total{${own}/Put",result="InvalidArgument"}`]: 1,
+    [`quorate_requests_total{${own}/Watch",result="Canceled"}`]: 1,
+    'quorate_requests_total{protocol="native",method="readKeys",result="OK"}': 1,
+    // One opens the session.
+    'quorate_request_duration_seconds_count{protocol="native",method="write"}': 2,
+    etcd_server_has_leader: 1,
+    etcd_server_leader_changes_seen_total: 1,
+    etcd_server_proposals_failed_total: 0,
+    etcd_debugging_mvcc_keys_total: 2,
+  };
+  assert.equal(Object.fromEntries(Object.keys(expected).map((s) => [s, metric(s)])), expected);
+  for (const series of [
+    'etcd_disk_wal_fsync_duration_seconds_sum',
+    'quorate_apply_duration_seconds_sum',
+    'etcd_network_client_grpc_received_bytes_total',
+    'etcd_network_client_grpc_sent_bytes_total',
+  ]) {
+    assert.ok(metric(series) > 0, series);
+  }
+});
+
+test('every metric in the rules, the dashboard and the documentation exists', () => {
+  const known = new Set([...page.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
+  const documented = read('docs/monitoring.md').match(/`\w+[`{]/g) ?? [];
+  for (const text of [alerts, dashboard, documented.join(' ')]) {
+    const names = text.match(/\b(?:quorate|etcd|grpc_server|process|nodejs)_\w+/g) ?? [];
+    assert.ok(names.length > 10);
+    assert.equal(
+      names.filter((name) => !known.has(name.replace(/_bucket$/, ''))),
+      [],
+    );
+  }
+});
+
+test('each rule fires when it should, and only then', () => {
+  const tested = read('test/deploy/alerts-test.yaml').match(/(?<=alertname: )\w+/g);
+  assert.equal(tested, alerts.match(/(?<=alert: )\w+/g));
+  assert.is(promtool(['test', 'rules', 'test/deploy/alerts-test.yaml']) ?? '', '');
+});
+
+test('Prometheus reads the page, and the queries of the dashboard', () => {
+  // The other names are those of etcd and of Node's library, which break some conventions.
+  const faults = promtool(['check', 'metrics'], page)?.split('\n') ?? [];
+  assert.equal(
+    faults.filter((line) => !/^(?:etcd_|nodejs_|$)/.test(line)),
+    [],
+  );
+  const panels: { targets: { expr: string }[] }[] = JSON.parse(dashboard).panels;
+  const rules = panels
+    .flatMap(({ targets }) => targets)
+    .map(({ expr }, at) => ({ record: `q${at}`, expr: expr.replaceAll('$__rate_interval', '1m') }));
+  const file = path.join(folder, 'queries.json');
+  fs.writeFileSync(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }));
+  assert.is(promtool(['check', 'rules', file]) ?? '', '');
+});
+
+test.run();
