@@ -80,6 +80,8 @@ interface Write {
 
 /** See the head of the file. */
 export class ServerSession {
+  /** The last entry whose reply was passed on. This server may not have applied it yet. */
+  answeredIndex = 0;
   readonly #replica: Pick<ReplicaApi, 'execute'>;
   readonly #clock: Clock;
   /** 0: there is none yet, or it cannot be used any more. */
@@ -179,6 +181,7 @@ export class ServerSession {
     const result = withoutRefusal(outcome);
     if (result.ok || (outcome.ok && !notAdmitted.has(result.error.code))) {
       write.isApplied = true;
+      this.answeredIndex = Math.max(this.answeredIndex, outcome.ok ? outcome.entry.index : 0);
       while (this.#sent.at(0)?.isApplied === true) this.#sent.shift();
       this.#finish(write, result);
       return;

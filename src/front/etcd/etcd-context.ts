@@ -9,6 +9,7 @@ import type { Writable } from '../../grpc/protobuf.js';
 import type { Order } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { LocalState } from '../base/local-state.js';
 import type { ServerSession } from '../base/server-session.js';
 import type { Backend } from '../grpc/api.js';
 import { etcdError } from './etcd-errors.js';
@@ -22,20 +23,25 @@ export interface EtcdOptions {
   readonly random: () => number;
   /** Time between progress reports for watches that ask for them, milliseconds. */
   readonly progressMillis: number;
+  /** While this many bytes wait for a client's watches, further events stay in the store, not in
+   * memory. @default 256 KiB */
+  readonly watchBytesMax?: number;
 }
 
 /** Executes commands and makes response headers for the services. */
 export class EtcdContext implements Backend {
   readonly replica: ReplicaApi;
   readonly session: ServerSession;
+  readonly local: LocalState;
   readonly clock: Clock;
   readonly options: EtcdOptions;
   #clusterId: bigint | null = null;
   #memberId: bigint | null = null;
 
-  constructor({ replica, session, clock }: Backend, options: EtcdOptions) {
+  constructor({ replica, session, local, clock }: Backend, options: EtcdOptions) {
     this.replica = replica;
     this.session = session;
+    this.local = local;
     this.clock = clock;
     this.options = options;
   }

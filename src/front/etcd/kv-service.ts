@@ -42,12 +42,12 @@ import { LongRanges } from './long-ranges.js';
 
 /** The methods by their names. */
 export function kvService(context: EtcdContext): Service {
-  const { replica } = context;
+  const { replica, local } = context;
   const longRanges = new LongRanges(context);
   return {
     Range: unary(RangeRequest, RangeResponse, (request, call) => {
       const op = rangeOp(request);
-      const consistency = request.serializable ? 'stale' : 'linearizable';
+      const consistency = request.serializable && local.isCurrent ? 'stale' : 'linearizable';
       const answer = orFail(call, ({ revision, result }: KeysRead) => {
         assert(result.kind === 'range', 'a range has a result of its kind');
         const header = context.header(revision);

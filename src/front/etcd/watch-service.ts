@@ -27,8 +27,8 @@ type Change = {
   -readonly [K in keyof Writable<typeof Event.fields>]: Writable<typeof Event.fields>[K];
 };
 
-/** While this many bytes wait for the client, further events stay in the store, not in memory. */
-const queuedBytesMax = 256 * 1024;
+/** See `EtcdOptions`. */
+const watchBytesDefault = 256 * 1024;
 
 /** The id of responses that concern no single watch. */
 const noWatch = -1;
@@ -63,7 +63,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#context = context;
     this.#call = call;
     this.#watches = context.replica.watches({
-      mayReport: () => call.queuedBytes < queuedBytesMax,
+      mayReport: () => this.#mayReport(),
       reported: (id, changes) => this.#changed(id, changes),
       ended: (id, error) => this.#lost(id, error),
     });
@@ -71,7 +71,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   message(request: WatchRequest): void {
-    if (request.create_request !== undefined) this.#create(request.create_request);
+    if (request.create_request !== undefined) this.#createWhenCurrent(request.create_request);
     else if (request.cancel_request !== undefined) this.#cancel(request.cancel_request.watch_id);
     else if (request.progress_request !== undefined) this.#progress();
   }
@@ -82,6 +82,10 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   cancelled(): void {
     this.#progressTimer?.cancel();
     this.#watches.stop();
+  }
+
+  #mayReport(): boolean {
+    return this.#call.queuedBytes < (this.#context.options.watchBytesMax ?? watchBytesDefault);
   }
 
   #changed(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
@@ -104,6 +108,24 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const header = this.#context.header(0);
     const compact_revision = error.expected ?? 0;
     this.#call.send({ header, watch_id: id, canceled: true, compact_revision });
+  }
+
+  /** A watch from now on must begin behind all that its client has written here. */
+  #createWhenCurrent(request: WatchCreateRequest): void {
+    const { local } = this.#context;
+    if (local.isCurrent) return this.#create(request);
+    this.#call.setPaused(true);
+    local.catchUp((error) => {
+      if (error !== null) return this.#sendAway();
+      if (!this.#call.isOver) this.#create(request);
+      this.#call.setPaused(false);
+    });
+  }
+
+  /** Clients give up a watch that is refused, but repeat a failed call at another server. */
+  #sendAway(): void {
+    this.cancelled();
+    this.#call.fail(etcdErrors.stopped);
   }
 
   #create(request: WatchCreateRequest): void {
@@ -140,12 +162,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
         previous: request.prev_kv,
         credit: Number.MAX_SAFE_INTEGER,
       });
-      if (error?.code === 'NOT_MEMBER' || error?.code === 'STOPPING') {
-        // Clients give up a watch that is refused, but repeat a failed call at another server.
-        this.cancelled();
-        this.#call.fail(etcdErrors.stopped);
-        return;
-      }
+      if (error?.code === 'NOT_MEMBER' || error?.code === 'STOPPING') return this.#sendAway();
       if (error !== null) {
         refuse(`quorate: ${error.message}`);
         return;
@@ -180,7 +197,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#progressTimer = clock.after(options.progressMillis, () => {
       const { revision, isUpToDate } = this.#position();
       const header = this.#context.header(revision);
-      const mayReport = this.#call.queuedBytes < queuedBytesMax;
+      const mayReport = this.#mayReport();
       for (const [id, watch] of this.#byId) {
         const isDue = watch.request.progress_notify && watch.isQuiet && mayReport;
         if (isDue && isUpToDate([id, watch])) this.#call.send({ header, watch_id: id });

@@ -9,6 +9,7 @@ import type { Reply } from '../../machine/commands/commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import type { LocalState } from '../base/local-state.js';
 import type { ServerSession } from '../base/server-session.js';
 
 /** What an API works with. It lasts as long as its replica. */
@@ -16,6 +17,7 @@ export interface Backend {
   readonly replica: ReplicaApi;
   /** Executes all writes. */
   readonly session: ServerSession;
+  readonly local: LocalState;
   readonly clock: Clock;
 }
 

@@ -25,6 +25,7 @@ import {
 } from '../../http2/http2-connection.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Front } from '../base/front.js';
+import { LocalState } from '../base/local-state.js';
 import { ServerSession } from '../base/server-session.js';
 import type { Api, Backend } from './api.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
@@ -116,7 +117,9 @@ export class GrpcFront implements Front {
 
   serve(replica: ReplicaApi): void {
     const { clock } = this.#deps;
-    const backend = { replica, clock, session: new ServerSession(replica, clock) };
+    const session = new ServerSession(replica, clock);
+    const backend = { replica, clock, session, local: new LocalState(replica, session, clock) };
+    backend.local.start();
     const apis = this.#deps.apis(backend);
     const methods = new Map<string, Method>();
     for (const [service, ofService] of apis.flatMap(({ services }) => Object.entries(services))) {
@@ -132,6 +135,7 @@ export class GrpcFront implements Front {
   /** Clients resume their watches at another server. */
   leave(): void {
     this.#served?.session.stop();
+    this.#served?.local.stop();
     this.#served = null;
     this.#timer?.cancel();
     this.#timer = null;

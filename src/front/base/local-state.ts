@@ -1,0 +1,61 @@
+/**
+ * Decides whether a server may answer from its own state, without asking the leader. Clients of
+ * etcd read their own writes like this, and begin watches there. Source: docs/adr/0078.
+ *
+ * Invariant: while `isCurrent`, the server has applied everything that it has shown to a client,
+ * also in an earlier run.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import type { ServerSession } from './server-session.js';
+
+/** The pause after a barrier has failed, milliseconds. */
+const pauseMillis = 100;
+
+/** A linearizable read of this is only a barrier. */
+const nothing = { op: 'txn', compares: [], success: [], failure: [] } as const;
+
+/** See the head of the file. */
+export class LocalState {
+  readonly #replica: ReplicaApi;
+  readonly #session: ServerSession;
+  readonly #clock: Clock;
+  /** A restarted server begins at its last snapshot, and applies the rest when it has a leader. */
+  #hasCaughtUp = false;
+  #isStopped = false;
+  #timer: Timer | null = null;
+
+  constructor(replica: ReplicaApi, session: ServerSession, clock: Clock) {
+    this.#replica = replica;
+    this.#session = session;
+    this.#clock = clock;
+  }
+
+  /** False after the start, and after a write was answered that this server has not applied. */
+  get isCurrent(): boolean {
+    return this.#hasCaughtUp && this.#replica.appliedIndex >= this.#session.answeredIndex;
+  }
+
+  /** Catches up now, and not at the first read: by then the cluster may have lost its quorum. */
+  start(): void {
+    this.catchUp((error) => {
+      if (error === null || this.#isStopped) return;
+      this.#timer = this.#clock.after(pauseMillis, () => this.start());
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** Answers null once this server has applied everything that is committed now. */
+  catchUp(answer: (error: ErrorInfo | null) => void): void {
+    this.#replica.readKeys(nothing, 'linearizable', (outcome) => {
+      this.#hasCaughtUp ||= outcome.ok;
+      answer(outcome.ok ? null : outcome.error);
+    });
+  }
+}
