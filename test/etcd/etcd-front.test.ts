@@ -213,6 +213,13 @@ test('status, health and the state of authentication are those of a healthy etcd
   }
 });
 
+test('the version is that of etcd 3.6, in three numbers', async ({ address }) => {
+  const page = await (await fetch(`http://${address}/version`)).text();
+  assert.match(page, /^\{"etcdserver":"3\.6\.\d+","etcdcluster":"3\.6\.0"/);
+  const { version } = JSON.parse((await json(address, '/v3/maintenance/status', {})).body);
+  assert.is(version, JSON.parse(page).etcdserver);
+});
+
 test('leases are granted, renewed and revoked with their keys', async ({ client }) => {
   const { messages: granted } = await client.call('Lease/LeaseGrant', grant, { TTL: 100 });
   const ID = granted[0]?.ID ?? 0;

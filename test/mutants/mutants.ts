@@ -16,6 +16,7 @@ import { connectMutants } from './connect-mutants.js';
 import { distanceMutants } from './distance-mutants.js';
 import { electionMutants } from './election-mutants.js';
 import { entityMutants } from './entity-mutants.js';
+import { etcdMutants } from './etcd-mutants.js';
 import { frontMutants } from './front-mutants.js';
 import { gossipMutants } from './gossip-mutants.js';
 import { integrityMutants } from './integrity-mutants.js';
@@ -71,4 +72,5 @@ export const mutants: readonly Mutant[] = [
   ...processMutants,
   ...connectMutants,
   ...frontMutants,
+  ...etcdMutants,
 ];

@@ -37,6 +37,7 @@ export interface Chances {
   readonly restores: Rng;
   readonly disks: Rng;
   readonly queues: Rng;
+  readonly etcd: Rng;
 }
 
 /** The streams for the run of a world. */
@@ -64,6 +65,7 @@ export function chancesOf(seed: number): Chances {
     restores: stream(seed, 37),
     disks: stream(seed, 39),
     queues: stream(seed, 41),
+    etcd: stream(seed, 43),
   };
 }
 

@@ -100,6 +100,10 @@ export const markNames = [
   'dead letter',
   'idempotency key expired',
   'idempotency key repeated after a snapshot',
+  'etcd call sent away',
+  'etcd watch resumed',
+  'etcd watch overtaken by a compaction',
+  'etcd lock passed on',
 ] as const;
 
 /** The name of a mark. */

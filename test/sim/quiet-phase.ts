@@ -130,6 +130,7 @@ export class QuietPhase {
     demand(isEven, () => `${settleMillisMax} ms after all was mended: ${this.#unevenness()}`);
     this.#compare();
     this.#queue.finish();
+    world.etcd.finish();
     world.validate.finish((name) => world.isOrdered(name));
     world.history.validate();
     this.#isOver = true;
@@ -257,16 +258,22 @@ export class QuietPhase {
     }
   }
 
-  /** The first difference that remains between members, one line; null: none. */
-  #unevenness(): string | null {
-    const { hosts, checkers, clients } = this.#world;
-    const { commitMax } = checkers.commits;
-    const { newest } = this.#world.versionsOf(newerVersion);
+  /** What a client still waits for, one line; null: nothing. */
+  #owed(): string | null {
+    const { clients, etcd } = this.#world;
     for (const { name, open, owed } of clients) {
       if (open > 0) return `${name} waits for ${open} answers`;
       if (owed !== null) return `a watch of ${name} was not notified of revision ${owed}`;
     }
-    const owed = this.#queue.owed();
+    return this.#queue.owed() ?? etcd.owed();
+  }
+
+  /** The first difference that remains between members, one line; null: none. */
+  #unevenness(): string | null {
+    const { hosts, checkers } = this.#world;
+    const { commitMax } = checkers.commits;
+    const { newest } = this.#world.versionsOf(newerVersion);
+    const owed = this.#owed();
     if (owed !== null) return owed;
     const leases = checkers.model.leases.leases.size;
     if (leases > 0) return `${leases} leases live yet`;

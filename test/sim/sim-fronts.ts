@@ -66,7 +66,9 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
   const options = {
     hash: (text: string) => createHash('sha256').update(text).digest(),
     random: () => rng.uint32(),
+    // Both are small, so that watches often meet them.
     progressMillis: 700,
+    watchBytesMax: 500,
   };
   const front = new GrpcFront({
     clock,

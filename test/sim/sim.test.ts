@@ -19,6 +19,7 @@ import {
   departureClasses,
   directedClasses,
   drawSwarm,
+  etcdClass,
   type FaultClass,
   isDirected,
   jobsClass,
@@ -32,6 +33,9 @@ const seedsWanted = Number(process.env['SEEDS'] ?? 15);
 
 /** A seed whose world has a queue. */
 const queueSeed = 3;
+
+/** A seed whose world has clients of etcd. */
+const etcdSeed = 8;
 
 const batch = { seconds: 60, servers: null, without: [] } as const;
 
@@ -50,7 +54,7 @@ function newest(lists: readonly SeedList[]): readonly SeedList[] {
 }
 
 test('a seed gives the same world twice, and in another process', async () => {
-  for (const seed of sample([queueSeed], [queueSeed, 8])) {
+  for (const seed of [queueSeed, etcdSeed]) {
     const once = await inMacroTask(() => runSeed(options(seed, { traceLines: 50 })));
     const again = await inMacroTask(() => runSeed(options(seed)));
     assert.is(again.hash, once.hash);
@@ -132,6 +136,17 @@ test('a quarter of the worlds have a queue, drawn beside everything else', () =>
   }
   assert.ok(count > 30 && count < 70, `${count} of 200 worlds`);
   assert.ok(draw(queueSeed, []).faults.has(jobsClass));
+});
+
+test('a quarter of the worlds have clients of etcd, drawn beside everything else', () => {
+  let count = 0;
+  for (let seed = 1; seed <= 200; seed++) {
+    const all = draw(seed, []);
+    assert.equal({ ...draw(seed, [etcdClass]), faults: null }, { ...all, faults: null });
+    if (all.faults.has(etcdClass)) count += 1;
+  }
+  assert.ok(count > 30 && count < 70, `${count} of 200 worlds`);
+  assert.ok(draw(etcdSeed, []).faults.has(etcdClass));
 });
 
 test('a world without directed kinds is not touched by the director', async () => {

@@ -114,7 +114,7 @@ export const lostDiskClass = 'lostdisk';
 /** Not a fault: programs use a queue and idempotency keys (queue-work.ts). */
 export const jobsClass = 'jobs';
 
-/** Not a fault: servers serve etcd's API, and clients use it. */
+/** Not a fault: servers serve etcd's API, and clients use it (etcd-work.ts). */
 export const etcdClass = 'etcd';
 
 /** All kinds. */

@@ -57,7 +57,8 @@ export class WatchChecker {
       demand(next === revision, say(`, the next is ${next}`));
       const changes = this.#changesOf(revision);
       const isWhole =
-        changes.length === events.length && changes.every(isSame(events, this.#request));
+        changes.length === events.length &&
+        changes.every(isSame(events, this.#request, this.#store));
       demand(isWhole, say(` as ${events.map(({ type, key }) => `${type} ${textOf(key)}`)}`));
     }
     this.#isPlaced = true;
@@ -103,13 +104,13 @@ export class WatchChecker {
 }
 
 /** Whether the change at a place is the event delivered there. */
-function isSame(events: readonly KeyEvent[], { previous }: Watched) {
-  return ({ key, now, before }: ModelChange, at: number): boolean => {
+function isSame(events: readonly KeyEvent[], { previous }: Watched, { compacted }: KeyModel) {
+  return ({ revision, key, now, before }: ModelChange, at: number): boolean => {
     const { type, previous: reported, ...pair } = events[at] as KeyEvent;
     if (type !== (now === null ? 'delete' : 'put') || textOf(pair.key) !== key) return false;
     if (now !== null && !isDeepStrictEqual(modelPair(pair), now)) return false;
     // The previous value may be missing after a compaction.
-    if (reported === undefined) return true;
+    if (reported === undefined) return !previous || before === null || revision <= compacted;
     return previous && before !== null && textOf(reported.value) === before.value;
   };
 }

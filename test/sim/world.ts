@@ -14,6 +14,7 @@ import { Checkers } from './checkers.js';
 import { ClientChecker } from './client-judge.js';
 import { Departures } from './departures.js';
 import { Director } from './director.js';
+import { EtcdWork } from './etcd-work.js';
 import { Hands } from './hands.js';
 import { History } from './history.js';
 import { watch } from './hooks.js';
@@ -101,6 +102,7 @@ export class World {
   readonly chances: Chances;
   readonly hosts: SimHost[] = [];
   readonly clients: SimClient[] = [];
+  readonly etcd = new EtcdWork(this);
   /** Clients that died and were replaced. */
   readonly #departed: SimClient[] = [];
   writtenAfterMillis = 0;
@@ -125,7 +127,7 @@ export class World {
       hands: this.hands,
       nowMillis: () => scheduler.nowMillis,
       believedMillis: (lease) =>
-        Math.max(0, ...this.clients.map((client) => client.believedMillis(Number(lease)))),
+        Math.max(...[this.etcd, ...this.clients].map((one) => one.believedMillis(Number(lease)))),
     });
     this.validate = new ClientChecker(this.checkers.model, marks);
   }
@@ -150,6 +152,7 @@ export class World {
         new UnknownPeers(this),
         new LostDisks(this, nemesis),
         queue,
+        this.etcd,
       ];
       for (const trouble of troubles) trouble.start();
       this.runTo(seconds * 1000);

@@ -1,0 +1,206 @@
+/**
+ * Mutants of etcd's API: mistakes that other compatible servers have made, and one or more for each
+ * property that the simulator checks. The simulator kills all that a client of gRPC can observe.
+ */
+
+import type { Mutant } from './mutant.js';
+
+const kv = 'src/front/etcd/kv-service.ts';
+const watch = 'src/front/etcd/watch-service.ts';
+const errors = 'src/front/etcd/etcd-errors.ts';
+const local = 'src/front/base/local-state.ts';
+const worlds = { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' };
+const version = { file: 'etcd/etcd-front.test.ts', test: 'the version is that of etcd' };
+
+/** Each broke real clients of another server. The issue is named in `why`. */
+const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'etcd-without-version-page',
+    file: 'src/front/etcd/etcd-api.ts',
+    from: "'/version':",
+    to: "'/v3/version':",
+    killer: version,
+    why: 'clients cannot find out which API to use (kine#30)',
+  },
+  {
+    name: 'etcd-empty-version',
+    file: 'src/front/etcd/cluster-service.ts',
+    from: 'version: etcdVersion,',
+    to: "version: '',",
+    killer: version,
+    why: 'Kubernetes cannot find out which features work (k3s#11220)',
+  },
+  {
+    name: 'etcd-own-version',
+    file: 'src/front/etcd/cluster-service.ts',
+    from: "etcdVersion = '3.6.14'",
+    to: "etcdVersion = '0.1.0'",
+    killer: version,
+    why: 'clients refuse the server as too old (Xline#867)',
+  },
+  {
+    name: 'etcd-error-instead-of-else',
+    file: kv,
+    from: 'answer(result, result.revision);',
+    to: 'result.succeeded ? answer(result, result.revision) : call.fail(etcdErrors.keyNotFound);',
+    killer: worlds,
+    why: 'Kubernetes takes a conflict for a failure of its storage (kine#228)',
+  },
+  {
+    name: 'etcd-one-revision-for-two-writes',
+    file: kv,
+    from: 'context.header(result.revision), ...putResponse',
+    to: 'context.header(), ...putResponse',
+    killer: worlds,
+    why: 'a client takes the revision of another write for its own (Xline#848)',
+  },
+  {
+    name: 'etcd-other-text-for-compacted',
+    file: errors,
+    from: 'mvcc: required revision has been compacted',
+    to: 'mvcc: revision has been compacted',
+    killer: worlds,
+    why: 'Kubernetes does not list again (k3s#1290)',
+  },
+  {
+    name: 'etcd-no-progress',
+    file: watch,
+    from: '!== undefined) this.#progress();',
+    to: '=== null) this.#progress();',
+    killer: worlds,
+    why: "reads from Kubernetes' cache wait for ever (kine#250)",
+  },
+  {
+    name: 'etcd-progress-without-revision',
+    file: watch,
+    from: 'this.#context.header(revision), watch_id: noWatch }',
+    to: 'this.#context.header(0), watch_id: noWatch }',
+    killer: worlds,
+    why: "Kubernetes' cache goes back to revision 0 (kine#568)",
+  },
+];
+
+const watches: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'etcd-watch-repeats-a-revision',
+    file: watch,
+    from: 'request.start_revision : revision + 1',
+    to: 'request.start_revision : revision',
+    killer: worlds,
+    why: 'a watch from now on gets a change that its client has read already',
+  },
+  {
+    name: 'etcd-watch-skips-a-revision',
+    file: watch,
+    from: '? request.start_revision :',
+    to: '? request.start_revision + 1 :',
+    killer: worlds,
+    why: 'a resumed watch loses an event',
+  },
+  {
+    name: 'etcd-event-promises-the-newest-revision',
+    file: watch,
+    from: 'watch.changes = [];',
+    to: 'watch.changes = []; revision = this.#context.replica.revision;',
+    killer: worlds,
+    why: 'a client resumes behind events that it has not received',
+  },
+  {
+    name: 'etcd-progress-passes-a-slow-watch',
+    file: watch,
+    from: '!behind.has(id) && ',
+    to: '',
+    killer: worlds,
+    why: 'a cache is taken for complete while its events wait at the server',
+  },
+  {
+    name: 'etcd-slow-watch-forgotten',
+    file: watch,
+    from: 'call.onDrained(() => this.#watches.drained());',
+    to: '',
+    killer: worlds,
+    why: 'a client that did not read for a moment gets no more events',
+  },
+  {
+    name: 'etcd-watch-begins-in-the-past',
+    file: watch,
+    from: 'if (local.isCurrent) return',
+    to: 'if (local !== null) return',
+    killer: worlds,
+    why: 'a restarted server sends old changes as new ones',
+  },
+];
+
+const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'etcd-read-before-catching-up',
+    file: local,
+    from: 'this.#hasCaughtUp && ',
+    to: '',
+    killer: worlds,
+    why: 'a restarted server has forgotten what a client has written through it',
+  },
+  {
+    name: 'etcd-read-before-own-write',
+    file: local,
+    from: '>= this.#session.answeredIndex',
+    to: '>= 0',
+    killer: { file: 'front/local-state.test.ts', test: 'a write that is answered' },
+    why: 'a slow follower has not applied what a client has written through it',
+  },
+  {
+    name: 'etcd-range-without-barrier',
+    file: kv,
+    from: 'request.serializable && ',
+    to: '',
+    killer: worlds,
+    why: 'a read misses a write that was acknowledged before',
+  },
+  {
+    name: 'etcd-write-repeated-in-a-new-session',
+    file: 'src/front/base/server-session.ts',
+    from: 'if (this.#session === 0 || hasGap) this',
+    to: 'for (const write of open) write.isInDoubt = false; this.#session = 0; if (open) this',
+    killer: worlds,
+    why: 'a write is applied twice after a failover',
+  },
+  {
+    name: 'etcd-timeout-reported-as-no-leader',
+    file: errors,
+    from: "TIMEOUT: etcd(unavailable, 'request timed out'),",
+    to: 'TIMEOUT: etcdErrors.noLeader,',
+    killer: worlds,
+    why: 'a client repeats a write that was applied',
+  },
+  {
+    name: 'etcd-lock-without-waiting',
+    file: 'src/front/grpc/lock-turn.ts',
+    from: 'if (last === undefined) return',
+    to: 'if (last !== null) return',
+    killer: worlds,
+    why: 'two clients hold a lock',
+  },
+  {
+    name: 'etcd-renewal-promises-too-much',
+    file: 'src/front/etcd/lease-service.ts',
+    from: 'TTL: Math.floor(ttlMillis / 1000) }',
+    to: 'TTL: Math.floor(ttlMillis / 1000) * 9 }',
+    killer: worlds,
+    why: 'a client relies on a lease that has ended',
+  },
+  {
+    name: 'etcd-term-lost-with-the-leader',
+    file: 'src/front/etcd/etcd-context.ts',
+    from: 'raft_term: term }',
+    to: 'raft_term: this.replica.leaderless() === null ? term : 0 }',
+    killer: worlds,
+    why: 'Patroni stops using the server',
+  },
+];
+
+/** Rules of etcd's API, each broken. */
+export const etcdMutants: readonly Mutant[] = [
+  ...mistakesOfOthers,
+  ...watches,
+  ...readsAndWrites,
+].map((mutant) => ({ ...mutant, traps: [] }));
