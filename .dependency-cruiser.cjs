@@ -134,7 +134,7 @@ const table = [
     files: [
       ...front,
       'grpc/',
-      'front/grpc/(?:api|lock-turn)\\.ts',
+      'front/grpc/(?:api|guarded-calls|lock-turn)\\.ts',
       'machine/commands/byte-order\\.ts',
     ],
   })),

@@ -77,6 +77,10 @@ function bundleRequire({ onLoad, onResolve }) {
   onLoad({ filter: /[\\/]program-version\.js$/ }, () => ({
     contents: `export const programVersion = () => '${version}';`,
   }));
+  onLoad({ filter: /[\\/]bcrypt-source\.js$/ }, () => ({
+    contents: `import text from '../../../node_modules/bcryptjs/umd/index.js' with { type: 'text' };
+      export const bcryptSource = () => text;`,
+  }));
   onLoad({ filter: /[\\/]dist[\\/]server[\\/].*\.js$/ }, ({ path }) => ({
     contents: fs
       .readFileSync(path, 'utf8')

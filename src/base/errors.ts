@@ -67,6 +67,12 @@ export const errorTable = {
   LEASE_NOT_FOUND: { retry: 'never' },
   /** Another client holds the lock or the leadership; nothing was done. */
   LOCKED: { retry: 'same' },
+  /** Authentication is on, and the caller has not logged in, or has given a wrong password. */
+  UNAUTHENTICATED: { retry: 'never' },
+  /** The caller's token is not valid (any more). A new login gives another. */
+  LOGIN_EXPIRED: { retry: 'never' },
+  /** The caller has no permission for this. */
+  PERMISSION_DENIED: { retry: 'never' },
   /** Another membership change or leader transfer is in progress. */
   CHANGE_IN_PROGRESS: { retry: 'same' },
   /** The membership rules do not allow the change. The message names the rule. */

@@ -63,6 +63,7 @@ const timeoutUnits: Readonly<Record<string, number>> = {
 /** A call over an HTTP/2 stream. */
 class GrpcCall<R> implements Call<R> {
   readonly client: ClientPath;
+  token: string | undefined;
   /** Null until the call has started. */
   reader: MessageReader | null = null;
   readonly #stream: Http2Stream;
@@ -272,10 +273,11 @@ export class GrpcCalls {
   ): RequestReceiver {
     if (method.meter !== undefined) call.countIn(method.meter);
     const timeout = timeoutOf(headers);
+    call.token = headerOf(headers, 'token') ?? headerOf(headers, 'authorization');
     const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);
     const atMillis = this.#nowMillis + (timeout ?? 0);
     if (timeout !== null) this.#deadlines.set(call, { atMillis, receiver });
-    if ('open' in method && headerOf(headers, 'hasleader') === 'true') {
+    if (('open' in method || method.sendsMany) && headerOf(headers, 'hasleader') === 'true') {
       this.#needLeader.set(call, receiver);
     }
     const messages = new MessageReader(this.#options, method.request, call, receiver);

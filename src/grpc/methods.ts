@@ -12,11 +12,19 @@ export interface ClientPath {
   /** It runs on the machine of the server, so it may be told loopback addresses. */
   readonly isOnThisHost: boolean;
   readonly usesTls: boolean;
+  /** Its IP address. */
+  readonly host?: string;
+  /** The common name in its certificate, if a trusted authority has signed that. */
+  readonly certifiedName?: string | undefined;
+  /** Nothing but a login can give it access, so it has none while authentication is off. */
+  readonly needsLogin?: boolean;
 }
 
 /** A call as its method sees it. `R` is the type of its response messages. */
 export interface Call<R> {
   readonly client: ClientPath;
+  /** The value of its header `token` or `authorization`. */
+  readonly token: string | undefined;
   /** The call has a status, or the client has cancelled it. */
   readonly isOver: boolean;
   /** Bytes of messages that wait for the client. */

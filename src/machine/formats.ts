@@ -6,6 +6,7 @@
 
 import { type Format, record, union, type Variant, type Variants } from '../wire/bytes/format.js';
 import { error } from '../wire/bytes/refusal-format.js';
+import { authFormat } from './auth/auth-format.js';
 import {
   memberFormat,
   policyFormat,
@@ -39,6 +40,7 @@ const formats = {
   streams: streamFormat,
   groups: groupFormat,
   idempotency: idempotencyFormat(anyReply),
+  auth: authFormat,
   version: versionFormat,
 };
 

@@ -19,8 +19,11 @@ import type {
   MemberInfo,
   Term,
 } from '../raft/types.js';
+import { Auth } from './auth/auth.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
+import type { AuthBook } from './commands/auth-commands.js';
+import { needOf } from './commands/built-commands.js';
 import type {
   ApplyMeta,
   Command,
@@ -91,6 +94,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly streams: Streams = new Streams(this);
   readonly groups: Groups = new Groups(this);
   readonly idempotency: Idempotency = new Idempotency(this);
+  readonly auth: Auth = new Auth(this.leases);
   readonly timed: readonly Timed[] = [this.groups, this.idempotency];
   readonly version = new VersionActive();
   timeMillis = 0;
@@ -156,7 +160,8 @@ export class Machine {
     const admission = sessions.admit(tag);
     if (admission.kind === 'repeat') return admission.reply;
     if (admission.kind === 'refused') return refusedWith(meta, admission.error);
-    const reply = this.#perform(meta, command);
+    const denial = this.#denial(tag, command);
+    const reply = denial === null ? this.#perform(meta, command) : refusedWith(meta, denial);
     // An error is stored like any reply: it uses up the sequence, and a repeat must get it too.
     sessions.store(tag, reply);
     return reply;
@@ -301,6 +306,11 @@ export class Machine {
     return this.#parts.leases;
   }
 
+  /** Users and roles, read-only. */
+  get auth(): AuthBook {
+    return this.#parts.auth;
+  }
+
   /** Number of live keys. */
   get keyCount(): number {
     return this.#parts.store.tree.live;
@@ -382,6 +392,13 @@ export class Machine {
     this.#appliedIndex = meta.index;
     this.#appliedTerm = meta.term;
     this.#timeMillis = meta.timeMillis;
+  }
+
+  /** Permissions count as they are at the command's place in the log, not when it was sent. */
+  #denial({ session }: SessionTag, command: Command): ErrorInfo | null {
+    const { auth, sessions } = this.#parts;
+    const caller = auth.state.tokenKey === null ? null : sessions.callerOf(session);
+    return caller === null ? null : auth.denial(caller, needOf(command));
   }
 
   #perform(meta: ApplyMeta, command: Command): Reply {

@@ -61,6 +61,7 @@ export function* rowsForNewCluster(
         break;
       case 'tombstone':
       case 'history':
+      case 'caller':
       case 'session':
       case 'reply':
         break;

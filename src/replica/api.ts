@@ -8,6 +8,7 @@
 import type { ErrorInfo } from '../base/errors.js';
 import type { LeaseId } from '../base/lease-id.js';
 import type { Usage } from '../base/usage.js';
+import type { AuthBook } from '../machine/commands/auth-commands.js';
 import type { Reply, StreamState } from '../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
 import type { RangeOp, RangeResult, TxnOp, TxnResult } from '../machine/commands/key-commands.js';
@@ -189,6 +190,11 @@ export interface ReplicaApi {
    * front end can send events before answers. Commands that arrive in a snapshot are not reported.
    * @returns a function that ends this. */
   onApplied(applied: (reply: Reply, entry: AppliedEntry) => void): () => void;
+  /** Users and roles as this server has applied them; null while it is in no cluster. */
+  readonly auth: AuthBook | null;
+  /** Calls `changed` when they have changed, also by a snapshot, and before watches and follows get
+   * what was applied later. @returns a function that ends this. */
+  onAuthChanged(changed: () => void): () => void;
   /** Reads records of a stream, as many as exist and fit in one answer (10,000 records, 2 MiB). A
    * stream that does not exist has none. TRIMMED: the range begins at a trimmed record. */
   readRecords(

@@ -473,6 +473,7 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly whenApplied: ReplicaApi['whenApplied'] = (...words) => this.#reads.whenApplied(...words);
   readonly whenRevision: ReplicaApi['whenRevision'] = (...words) =>
     this.#reads.whenRevision(...words);
+  readonly onAuthChanged: ReplicaApi['onAuthChanged'] = (then) => this.#news.onAuthChanged(then);
   readonly onApplied: ReplicaApi['onApplied'] = (applied) => this.#news.onApplied(applied);
   readonly readRecords: ReplicaApi['readRecords'] = (...words) => this.#reads.readRecords(...words);
   readonly splitAt: ReplicaApi['splitAt'] = (...words) => this.#reads.splitAt(...words);
@@ -506,6 +507,10 @@ export class Replica implements ReplicaApi, UsageSource {
 
   get revision(): number {
     return this.#member?.machine.revision ?? 0;
+  }
+
+  get auth(): ReplicaApi['auth'] {
+    return this.#member?.machine.auth ?? null;
   }
 
   welcome(): Welcome {

@@ -70,6 +70,12 @@ export interface ServerConfig {
   /** PEM file with the authorities for clients of gRPC and JSON. Each client then needs a
    * certificate of one of them. @default null: clients need none */
   readonly trustedCaFile: string | null;
+  /** The common name in a client's certificate is its user. @default true */
+  readonly certUsers: boolean;
+  /** Time after which a token that is not used expires. @default 300,000 */
+  readonly tokenTtl: number;
+  /** Cost of new password hashes. Each step doubles the time of a login. @default 10 */
+  readonly bcryptCost: number;
   /** Time between progress reports for etcd's watches that ask for them. @default 600,000 */
   readonly watchProgressNotifyInterval: number;
   /** A protocol that must be served. It has no other effect, as all are on. @default null */
@@ -215,6 +221,9 @@ const settings: readonly Setting[] = [
   { name: 'certFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'trustedCaFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'certUsers', fallback: true, read: yesOrNo },
+  { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
+  { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },
   { name: 'watchProgressNotifyInterval', fallback: 600_000, read: whole(100, 86_400_000) },
   { name: 'mode', fallback: null, read: oneOf(modes) },
   { name: 'leader', fallback: false, read: yesOrNo },

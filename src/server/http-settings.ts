@@ -39,7 +39,8 @@ export function readCertificates(config: ServerConfig): Certificates | null {
   const key = checked('key-file', () => readFileSync(keyFile, 'utf8'));
   checked('key-file is not the key of cert-file', () => createSecureContext({ cert, key }));
   if (trustedCaFile === null) return { cert, key };
-  return { cert, key, ca: checked('trusted-ca-file', () => readCertificate(trustedCaFile)) };
+  const ca = checked('trusted-ca-file', () => readCertificate(trustedCaFile));
+  return { cert, key, ca, namesAreUsers: config.certUsers };
 }
 
 /** Node would take an empty list of authorities as its own list of public ones. */

@@ -28,6 +28,7 @@ import type { Certificates } from '../transport/clients/http-access.js';
 import { createTransport } from '../transport/peers/libp2p-transport.js';
 import { type Address, hostOf, portOf } from '../wire/bytes/addresses.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
+import { nodeLogins } from './auth/node-logins.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { bootstrapAlone, randomHex, sha256 } from './folder/bootstrap.js';
@@ -38,6 +39,7 @@ import { repairFolder, seedsOf } from './folder/repair.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
 import { apisOf, hostNamesOf, readCertificates } from './http-settings.js';
 import { LocalDialer } from './local-dialer.js';
+import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
 import { checkPort } from './process/port-check.js';
@@ -172,10 +174,13 @@ function createFronts(
   usages: () => readonly Usage[],
 ) {
   const shared = { clock: nodeClock, log, meters, hostNames: hostNamesOf(config) };
-  const native = new NativeFront({ recordBytesMax: config.recordBytesMax }, shared);
+  // A program that runs the server can read its data folder anyway.
+  const isRoot = (stream: ClientStream) => config.secret !== null || stream.isInProcess === true;
+  const native = new NativeFront({ recordBytesMax: config.recordBytesMax }, { ...shared, isRoot });
   const http = new HttpFront({ ...shared, usages });
   const grpc = new GrpcFront({
     ...shared,
+    logins: nodeLogins(config, shared),
     apis: (backend) => apisOf(config, backend),
     pages: (request, response) => http.answers(request, response),
   });
@@ -281,6 +286,7 @@ class RunningServer implements ServerRun {
       },
     );
     for (const front of this.#fronts.all) front.serve(this.#replica);
+    if (config.secret === null) warnOfOpenPeers(this.#replica, this.#log);
   }
 
   #network(
@@ -300,6 +306,7 @@ class RunningServer implements ServerRun {
           this.#fronts.http.count(socket);
           this.#fronts.grpc.accept(socket, client);
         },
+        hasUsers: () => this.#replica.auth?.state.tokenKey != null,
         ...chance,
       },
     );

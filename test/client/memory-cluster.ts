@@ -355,6 +355,8 @@ export class MemoryCluster implements ClientDialer {
         this.clock.after(error === null ? 0 : 500, () => answer(error));
       },
       whenRevision: () => assert.unreachable('the native front does not ask for revisions'),
+      auth: null,
+      onAuthChanged: () => () => undefined,
       onApplied: () => {
         throw new Error('the native front does not listen to commands');
       },

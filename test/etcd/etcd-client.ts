@@ -24,6 +24,8 @@ export interface OpenCall<Q, T> {
 
 /** See the head of the file. */
 export class EtcdClient {
+  /** Sent with each call. */
+  token: string | undefined;
   readonly #session: http2.ClientHttp2Session;
   readonly #writer = new ProtobufWriter();
 
@@ -63,6 +65,7 @@ export class EtcdClient {
       ':path': `/${name}.${method}`,
       'content-type': 'application/grpc',
       te: 'trailers',
+      ...(this.token !== undefined && { token: this.token }),
     });
     const messages: MessageOf<R>[] = [];
     let taken = 0;

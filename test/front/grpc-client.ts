@@ -20,6 +20,8 @@ export type Message = any;
 
 /** See the head of the file. */
 export class GrpcClient {
+  /** Sent with each call that has one request. */
+  readonly metadata = new grpc.Metadata();
   readonly #client: grpc.Client;
 
   constructor(address: string, credentials = grpc.credentials.createInsecure()) {
@@ -33,10 +35,15 @@ export class GrpcClient {
   /** Makes a unary call. @param signal cancels it */
   call(name: string, request: object = {}, signal?: AbortSignal): Promise<Message> {
     return new Promise((resolve, reject) => {
-      const call = this.#client.makeUnaryRequest(...method(name), request, (error, response) => {
-        if (error === null) resolve(response);
-        else reject(error);
-      });
+      const call = this.#client.makeUnaryRequest(
+        ...method(name),
+        request,
+        this.metadata,
+        (error, response) => {
+          if (error === null) resolve(response);
+          else reject(error);
+        },
+      );
       signal?.addEventListener('abort', () => call.cancel());
     });
   }
@@ -48,7 +55,7 @@ export class GrpcClient {
 
   /** Makes a call that answers with many messages. */
   listen(name: string, request: object): grpc.ClientReadableStream<Message> {
-    return this.#client.makeServerStreamRequest(...method(name), request);
+    return this.#client.makeServerStreamRequest(...method(name), request, this.metadata);
   }
 
   pipeline(): grpc.ClientDuplexStream<object, Message> {

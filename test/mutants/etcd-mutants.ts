@@ -135,8 +135,8 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-read-before-catching-up',
     file: local,
-    from: 'this.#hasCaughtUp && ',
-    to: '',
+    from: '#hasCaughtUp = false',
+    to: '#hasCaughtUp = true',
     killer: worlds,
     why: 'a restarted server has forgotten what a client has written through it',
   },

@@ -92,18 +92,20 @@ test('without them, this machine is served in every way', async () => {
   assert.equal(await served(port), ['plain', 'anonymous', 'stranger', 'client']);
 });
 
-test('other machines need TLS if the server has it, and a certificate if it has a secret', () => {
+test('other machines need TLS if the server has it, and with a secret a certificate or a login', () => {
   const cert = { cert: '', key: '' };
   const rows = [
-    [null, false, [true, true]],
-    [null, true, [false, false]],
-    [cert, false, [false, true]],
-    [cert, true, [false, false]],
-    [{ ...cert, ca: '' }, true, [false, true]],
+    [null, false, false, [true, true]],
+    [null, true, false, [false, false]],
+    [null, true, true, [true, true]],
+    [cert, false, false, [false, true]],
+    [cert, true, false, [false, false]],
+    [cert, true, true, [false, true]],
+    [{ ...cert, ca: '' }, true, false, [false, true]],
   ] as const;
-  for (const [certificates, hasSecret, wanted] of rows) {
+  for (const [certificates, hasSecret, hasUsers, wanted] of rows) {
     const isServed = (usesTls: boolean): boolean =>
-      accessFault({ isOnThisHost: false, usesTls }, certificates, hasSecret) === null;
+      accessFault({ isOnThisHost: false, usesTls }, { certificates, hasSecret, hasUsers }) === null;
     assert.equal([false, true].map(isServed), wanted);
   }
 });

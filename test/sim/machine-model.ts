@@ -202,7 +202,8 @@ export class MachineModel {
   }
 
   #reply(index: Index, term: number, command: Command): string {
-    if (command.op === 'registerSession') {
+    if (command.op === 'changeAuth') throw new Error('these worlds have no users');
+    if (command.op === 'registerSession' || command.op === 'registerCaller') {
       this.#sessions.set(index, { next: 1, acknowledged: 1, replies: new Map() });
       return `session ${index}`;
     }

@@ -14,6 +14,7 @@ import type { Front } from '../../src/front/base/front.js';
 import { etcdApi } from '../../src/front/etcd/etcd-api.js';
 import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
+import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import type { ConnectionEnd } from './connection.js';
 import type { Network, Protocol } from './network.js';
 import type { SimProcess } from './sim-process.js';
@@ -74,6 +75,7 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     clock,
     log,
     hostNames: [],
+    logins: nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
     apis: (backend) => [etcdApi(backend, options)],
   });
   return {

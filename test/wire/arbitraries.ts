@@ -11,6 +11,7 @@ import type { Message } from '../../src/raft/messages.js';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../src/raft/types.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 import type { ControlMessage, ForwardMessage } from '../../src/wire/peer/peer-messages.js';
+import { authCommand, authReply } from './auth-arbitraries.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
 import { groupCommand, groupReply } from './group-arbitraries.js';
 import { keyCommandOp, keyCommandResult } from './key-arbitraries.js';
@@ -53,6 +54,7 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant('streamChanged' as const), state: streamState, ...place }),
   leaseReply,
   groupReply,
+  authReply,
   fc.record({ kind: fc.constant('refused' as const), error, ...place }),
 );
 
@@ -78,6 +80,7 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
   fc.constant({ op: 'registerSession' } as const),
   fc.record({ op: fc.constant('closeSession' as const), session: counter }),
   groupCommand(tag),
+  authCommand(tag),
   fc.record({
     op: fc.constant('writeOnce' as const),
     tag,

@@ -67,6 +67,9 @@ const codes: [ErrorCode, number][] = [
   ['LOCKED', 30],
   ['STATE_FULL', 31],
   ['BEHIND', 32],
+  ['UNAUTHENTICATED', 33],
+  ['LOGIN_EXPIRED', 34],
+  ['PERMISSION_DENIED', 35],
 ];
 
 test('every error code has its number for ever', () => {
@@ -149,7 +152,7 @@ test('unknown codes, kinds and flags are refused', () => {
   const bytes = finished(() => errorFormat.write(writer, { code: 'TIMEOUT', message: '' }));
   for (const [at, value] of [
     [0, 0],
-    [0, 33],
+    [0, 200],
     [0, 255],
     [1, 8],
     [1, 128],

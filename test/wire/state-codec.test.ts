@@ -12,6 +12,7 @@ import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { decodeSnapshotHeader, encodeSnapshotHeader } from '../../src/wire/log/snapshot-codec.js';
 import { decodeRows, StateChunks } from '../../src/wire/log/state-codec.js';
 import { logBase, reply } from './arbitraries.js';
+import { authRow } from './auth-arbitraries.js';
 import { bytes, counter, label, line, positive } from './basic-arbitraries.js';
 import { codecSuite } from './codec-suite.js';
 import { groupRow } from './group-arbitraries.js';
@@ -49,6 +50,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
   }),
   leaseRow,
   groupRow,
+  authRow,
   fc.record({ kind: fc.constant('trim' as const), recordIndex: counter, index: counter }),
   fc.record({ kind: fc.constant('recordKey' as const), key: label, seqs: ids }),
   fc.record({

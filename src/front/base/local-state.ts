@@ -33,6 +33,11 @@ export class LocalState {
     this.#clock = clock;
   }
 
+  /** Whether this server has been up to date since its start. */
+  get hasCaughtUp(): boolean {
+    return this.#hasCaughtUp;
+  }
+
   /** False after the start, and after a write was answered that this server has not applied. */
   get isCurrent(): boolean {
     return this.#hasCaughtUp && this.#replica.appliedIndex >= this.#session.answeredIndex;

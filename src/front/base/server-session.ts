@@ -14,6 +14,7 @@
 import type { Clock } from '../../base/clock.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
+import type { Caller } from '../../machine/commands/auth-commands.js';
 import { type Order, withTag } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
@@ -80,10 +81,14 @@ interface Write {
 
 /** See the head of the file. */
 export class ServerSession {
-  /** The last entry whose reply was passed on. This server may not have applied it yet. */
+  /** The last entry whose reply was passed on, also by a session from `forCaller`. This server may
+   * not have applied it yet. */
   answeredIndex = 0;
   readonly #replica: Pick<ReplicaApi, 'execute'>;
   readonly #clock: Clock;
+  /** Whose permissions its writes need; null: they need none. */
+  readonly #caller: Caller | null;
+  readonly #origin: ServerSession;
   /** 0: there is none yet, or it cannot be used any more. */
   #session = 0;
   #nextSequence = 1;
@@ -95,9 +100,26 @@ export class ServerSession {
   #isPaused = false;
   #isStopped = false;
 
-  constructor(replica: Pick<ReplicaApi, 'execute'>, clock: Clock) {
+  /** @param of see `forCaller` */
+  constructor(
+    replica: Pick<ReplicaApi, 'execute'>,
+    clock: Clock,
+    of?: { readonly caller: Caller; readonly origin: ServerSession },
+  ) {
+    this.#caller = of?.caller ?? null;
+    this.#origin = of?.origin ?? this;
     this.#replica = replica;
     this.#clock = clock;
+  }
+
+  /** Makes another session, whose writes need the permissions of a caller. Stop it separately. */
+  forCaller(caller: Caller): ServerSession {
+    return new ServerSession(this.#replica, this.#clock, { caller, origin: this });
+  }
+
+  /** Whether all writes are answered. */
+  get isIdle(): boolean {
+    return this.#bytes === 0;
   }
 
   /** Applies a write once. `answer` is called once, perhaps within this call. */
@@ -151,7 +173,9 @@ export class ServerSession {
 
   #register(): void {
     this.#isPaused = true;
-    this.executeRepeatable({ op: 'registerSession' }, (outcome) => {
+    const caller = this.#caller;
+    const command: Command = caller ? { op: 'registerCaller', caller } : { op: 'registerSession' };
+    this.executeRepeatable(command, (outcome) => {
       this.#isPaused = false;
       if (!outcome.ok) {
         const error = passing.has(outcome.error.code) ? noLeader(outcome.error) : outcome.error;
@@ -181,7 +205,8 @@ export class ServerSession {
     const result = withoutRefusal(outcome);
     if (result.ok || (outcome.ok && !notAdmitted.has(result.error.code))) {
       write.isApplied = true;
-      this.answeredIndex = Math.max(this.answeredIndex, outcome.ok ? outcome.entry.index : 0);
+      const origin = this.#origin;
+      origin.answeredIndex = Math.max(origin.answeredIndex, outcome.ok ? outcome.entry.index : 0);
       while (this.#sent.at(0)?.isApplied === true) this.#sent.shift();
       this.#finish(write, result);
       return;

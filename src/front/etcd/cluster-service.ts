@@ -1,5 +1,5 @@
 /**
- * etcd's Cluster, Maintenance and Auth services.
+ * etcd's Cluster and Maintenance services.
  */
 
 import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
@@ -12,7 +12,6 @@ import { etcdErrors } from './etcd-errors.js';
 import {
   AlarmRequest,
   AlarmResponse,
-  AuthStatusResponse,
   DowngradeRequest,
   Empty,
   HeaderOnly,
@@ -144,16 +143,6 @@ function membersWithoutSpace({ replica }: EtcdContext): readonly MemberStatus[] 
 function errorsOf({ leader, self }: ClusterStatus): readonly string[] {
   const errors = leader === null ? ['etcdserver: no leader'] : [];
   return self.alarm === null ? errors : [...errors, self.alarm];
-}
-
-/** The methods of Auth that clients call while authentication is off. Quorate has no users yet. */
-export function authService(context: EtcdContext): Service {
-  return {
-    AuthStatus: unary(Empty, AuthStatusResponse, (_request, call) => {
-      call.reply({ header: context.header(), authRevision: 1 });
-    }),
-    Authenticate: refusing(etcdErrors.authNotEnabled),
-  };
 }
 
 function refusing(error: GrpcError): Method {

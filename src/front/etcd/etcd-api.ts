@@ -4,8 +4,12 @@
 
 import type { ReplicaApi } from '../../replica/api.js';
 import { type Api, type Backend, isServing, type Page } from '../grpc/api.js';
-import { authService, clusterService, etcdVersion, maintenanceService } from './cluster-service.js';
+import { guarded } from '../grpc/guarded-calls.js';
+import { authService } from './auth-service.js';
+import { clusterService, etcdVersion, maintenanceService } from './cluster-service.js';
 import { EtcdContext, type EtcdOptions } from './etcd-context.js';
+import { etcdError } from './etcd-errors.js';
+import { etcdRules } from './etcd-rules.js';
 import { kvService } from './kv-service.js';
 import { leaseService } from './lease-service.js';
 import { electionService, lockService } from './lock-service.js';
@@ -34,6 +38,21 @@ const paths: Readonly<Record<string, string>> = {
   'cluster/member/update': 'etcdserverpb.Cluster/MemberUpdate',
   'auth/authenticate': 'etcdserverpb.Auth/Authenticate',
   'auth/status': 'etcdserverpb.Auth/AuthStatus',
+  'auth/enable': 'etcdserverpb.Auth/AuthEnable',
+  'auth/disable': 'etcdserverpb.Auth/AuthDisable',
+  'auth/user/add': 'etcdserverpb.Auth/UserAdd',
+  'auth/user/get': 'etcdserverpb.Auth/UserGet',
+  'auth/user/list': 'etcdserverpb.Auth/UserList',
+  'auth/user/delete': 'etcdserverpb.Auth/UserDelete',
+  'auth/user/changepw': 'etcdserverpb.Auth/UserChangePassword',
+  'auth/user/grant': 'etcdserverpb.Auth/UserGrantRole',
+  'auth/user/revoke': 'etcdserverpb.Auth/UserRevokeRole',
+  'auth/role/add': 'etcdserverpb.Auth/RoleAdd',
+  'auth/role/get': 'etcdserverpb.Auth/RoleGet',
+  'auth/role/list': 'etcdserverpb.Auth/RoleList',
+  'auth/role/delete': 'etcdserverpb.Auth/RoleDelete',
+  'auth/role/grant': 'etcdserverpb.Auth/RoleGrantPermission',
+  'auth/role/revoke': 'etcdserverpb.Auth/RoleRevokePermission',
   'maintenance/downgrade': 'etcdserverpb.Maintenance/Downgrade',
   'maintenance/transfer-leadership': 'etcdserverpb.Maintenance/MoveLeader',
   'maintenance/alarm': 'etcdserverpb.Maintenance/Alarm',
@@ -55,16 +74,19 @@ export function etcdApi(backend: Backend, options: EtcdOptions): Api {
     Object.entries(paths).map(([path, method]) => [`/${version}/${path}`, method]),
   );
   return {
-    services: {
-      'etcdserverpb.KV': kvService(context),
-      'etcdserverpb.Lease': leaseService(context),
-      'etcdserverpb.Watch': watchService(context),
-      'etcdserverpb.Cluster': clusterService(context),
-      'etcdserverpb.Maintenance': maintenanceService(context),
-      'etcdserverpb.Auth': authService(context),
-      'v3lockpb.Lock': lockService(context),
-      'v3electionpb.Election': electionService(context),
-    },
+    services: guarded(
+      { gate: backend.gate, rules: etcdRules, errorOf: etcdError },
+      {
+        'etcdserverpb.KV': kvService(context),
+        'etcdserverpb.Lease': leaseService(context),
+        'etcdserverpb.Watch': watchService(context),
+        'etcdserverpb.Cluster': clusterService(context),
+        'etcdserverpb.Maintenance': maintenanceService(context),
+        'etcdserverpb.Auth': authService(context),
+        'v3lockpb.Lock': lockService(context),
+        'v3electionpb.Election': electionService(context),
+      },
+    ),
     jsonPaths: Object.fromEntries(jsonPaths),
     isStrict: false,
     pages: pagesOf(backend.replica),

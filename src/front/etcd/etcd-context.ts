@@ -9,9 +9,11 @@ import type { Writable } from '../../grpc/protobuf.js';
 import type { Order } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { Gate } from '../base/gate.js';
 import type { LocalState } from '../base/local-state.js';
 import type { ServerSession } from '../base/server-session.js';
 import type { Backend } from '../grpc/api.js';
+import { sessionOf } from '../grpc/guarded-calls.js';
 import { etcdError } from './etcd-errors.js';
 import type { ResponseHeader } from './etcd-messages.js';
 
@@ -33,15 +35,17 @@ export class EtcdContext implements Backend {
   readonly replica: ReplicaApi;
   readonly session: ServerSession;
   readonly local: LocalState;
+  readonly gate: Gate;
   readonly clock: Clock;
   readonly options: EtcdOptions;
   #clusterId: bigint | null = null;
   #memberId: bigint | null = null;
 
-  constructor({ replica, session, local, clock }: Backend, options: EtcdOptions) {
+  constructor({ replica, session, local, gate, clock }: Backend, options: EtcdOptions) {
     this.replica = replica;
     this.session = session;
     this.local = local;
+    this.gate = gate;
     this.clock = clock;
     this.options = options;
   }
@@ -67,14 +71,14 @@ export class EtcdContext implements Backend {
     return { cluster_id, member_id: this.#memberId, revision, raft_term: term };
   }
 
-  /** Adds a command to the log. @param done called after it was applied here */
+  /** Adds a command of a client to the log. @param done called after it was applied here */
   execute<R>(
     order: Order,
     call: Call<R>,
     done: (reply: Reply) => void,
     failed: (error: ErrorInfo) => void = (error) => call.fail(etcdError(error)),
   ): void {
-    this.session.execute(order, (outcome) => {
+    sessionOf(call).execute(order, (outcome) => {
       if (outcome.ok) done(outcome.value);
       else failed(outcome.error);
     });

@@ -8,7 +8,8 @@ import { type GrpcError, statusCode } from '../../grpc/grpc-status.js';
 const { invalidArgument, failedPrecondition, notFound, outOfRange, resourceExhausted } = statusCode;
 const { unavailable, unknown } = statusCode;
 
-function etcd(code: number, text: string): GrpcError {
+/** An error with one of etcd's texts. */
+export function etcd(code: number, text: string): GrpcError {
   return { code, message: `etcdserver: ${text}` };
 }
 
@@ -38,7 +39,6 @@ export const etcdErrors = {
   noDowngrade: etcd(failedPrecondition, 'no inflight downgrade job'),
   notLeader: etcd(failedPrecondition, 'not leader'),
   badTransferee: etcd(failedPrecondition, 'bad leader transferee'),
-  authNotEnabled: etcd(failedPrecondition, 'authentication is not enabled'),
   joinsByItself: {
     code: statusCode.unimplemented,
     message:
@@ -63,6 +63,9 @@ const byCode: Partial<Record<ErrorCode, GrpcError>> = {
   TOO_LARGE: etcd(invalidArgument, 'request is too large'),
   TOO_MANY_OPS: etcd(invalidArgument, 'too many operations in txn request'),
   DUPLICATE_KEY: etcd(invalidArgument, 'duplicate key given in txn request'),
+  UNAUTHENTICATED: etcd(invalidArgument, 'user name is empty'),
+  LOGIN_EXPIRED: etcd(statusCode.unauthenticated, 'invalid auth token'),
+  PERMISSION_DENIED: etcd(statusCode.permissionDenied, 'permission denied'),
   NOT_FOUND: etcdErrors.keyNotFound,
   LEASE_NOT_FOUND: etcdErrors.leaseNotFound,
   COMPACTED: etcdErrors.compacted,

@@ -1,6 +1,6 @@
 /**
- * Messages of etcd's v3 API, with the names and numbers of etcd 3.6. Source: its files `rpc.proto`,
- * `kv.proto` and `auth.proto`.
+ * Messages of etcd's v3 API, with the names and numbers of etcd 3.6. Source: its files `rpc.proto`
+ * and `kv.proto`.
  */
 
 import {
@@ -251,12 +251,6 @@ export const MoveLeaderRequest = new MessageType({ targetID: id(1) });
 export const DowngradeRequest = new MessageType({
   action: enumeration(1, ['VALIDATE', 'ENABLE', 'CANCEL']),
   version: string(2),
-});
-
-export const AuthStatusResponse = new MessageType({
-  header,
-  enabled: bool(2),
-  authRevision: int(3),
 });
 
 const alarms = ['NONE', 'NOSPACE', 'CORRUPT'];

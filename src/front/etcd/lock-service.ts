@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
+import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
 import { wholeRange } from '../../machine/commands/built-commands.js';
 import type {
   Compare,
@@ -103,16 +103,9 @@ export function electionService(context: EtcdContext): Service {
       });
     }),
 
-    Observe: streaming(LeaderRequest, LeaderResponse, (call) => {
-      let observer: Observer | null = null;
-      return {
-        message: ({ name }) => {
-          observer ??= new Observer(context, call, name);
-        },
-        // The client sends nothing more, but still listens.
-        ended: () => undefined,
-        cancelled: () => observer?.stop(),
-      };
+    Observe: serverStreaming(LeaderRequest, LeaderResponse, ({ name }, call) => {
+      const observer = new Observer(context, call, name);
+      call.onCancelled(() => observer.stop());
     }),
 
     Resign: unary(ResignRequest, HeaderOnly, ({ leader }, call) => {
@@ -169,9 +162,14 @@ function read<R>(
 }
 
 /** All places of a queue. */
-function queueOf(name: Uint8Array): KeyRange {
+export function queueOf(name: Uint8Array): KeyRange {
   // `0` comes right after `/`.
   return { key: withSuffix(name, '/'), end: withSuffix(name, '0') };
+}
+
+/** The key that a lease has in a queue. */
+export function placeOf(name: Uint8Array, lease: LeaseId): Uint8Array {
+  return withSuffix(name, `/${lease.toString(16)}`);
 }
 
 function withSuffix(name: Uint8Array, suffix: string): Uint8Array {
@@ -213,7 +211,7 @@ class Turn<R> {
   }
 
   #put(lease: LeaseId, first: Taken): void {
-    const key = withSuffix(this.#name, `/${lease.toString(16)}`);
+    const key = placeOf(this.#name, lease);
     const put = { op: 'put', key, value: this.#value, lease, prevKv: false } as const;
     this.#context.execute(put, this.#call, (reply) => {
       const { createRevision, version } = replyOf(reply, 'put');

@@ -3,17 +3,20 @@
  *
  * Invariants: the revision in a header promises that everything up to it was sent, because clients
  * resume behind it. The changes of one revision are never split over responses, unless the client
- * allows it (`fragment`). Source: etcd's file `v3rpc/watch.go`.
+ * allows it (`fragment`). A watch gets no change that was made after its user lost the permission.
+ * Source: etcd's file `v3rpc/watch.go`.
  */
 
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type Call, type MessageReceiver, type Service, streaming } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
+import { type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
+import { denialOf } from '../grpc/guarded-calls.js';
 import type { EtcdContext } from './etcd-context.js';
-import { etcdErrors } from './etcd-errors.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
 import {
   type Event,
   type WatchCreateRequest,
@@ -36,6 +39,7 @@ const noWatch = -1;
 /** A watch as the client requested it. */
 interface Watch {
   readonly request: WatchCreateRequest;
+  readonly need: Need;
   /** The revision in the response that created it. No later report may be older. */
   readonly createdAt: number;
   /** Changes of a revision that is not complete yet. */
@@ -56,6 +60,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #call: Call<Response>;
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
+  readonly #stopChecks: () => void;
   #nextId = 0;
   #progressTimer: Timer | null = null;
 
@@ -68,6 +73,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       ended: (id, error) => this.#lost(id, error),
     });
     call.onDrained(() => this.#watches.drained());
+    this.#stopChecks = context.replica.onAuthChanged(() => this.#checkAll());
   }
 
   message(request: WatchRequest): void {
@@ -82,6 +88,19 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   cancelled(): void {
     this.#progressTimer?.cancel();
     this.#watches.stop();
+    this.#stopChecks();
+  }
+
+  #checkAll(): void {
+    for (const [id, { need }] of this.#byId) {
+      const denial = denialOf(this.#call, need);
+      if (denial === null) continue;
+      this.#byId.delete(id);
+      this.#watches.cancel(id);
+      // Without a revision, because the watch may have been behind.
+      const header = this.#context.header(0);
+      this.#call.send({ header, watch_id: id, canceled: true, cancel_reason: reasonOf(denial) });
+    }
   }
 
   #mayReport(): boolean {
@@ -139,6 +158,15 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       refuse(etcdErrors.compacted.message);
       return;
     }
+    // The first possible key: no key has this name, but all come after it.
+    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
+    const range = keyRange(key, request.range_end);
+    const need = [toRead(range)];
+    const denial = denialOf(this.#call, need);
+    if (denial !== null) {
+      refuse(reasonOf(denial));
+      return;
+    }
     if (this.#byId.has(request.watch_id) && request.watch_id !== 0) {
       refuse('mvcc: duplicate watch ID provided on the WatchStream');
       return;
@@ -146,9 +174,6 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const id = request.watch_id === 0 ? this.#freeId() : request.watch_id;
     const startRevision = request.start_revision > 0 ? request.start_revision : revision + 1;
     const [noPuts, noDeletes] = [request.filters.includes(0), request.filters.includes(1)];
-    // The first possible key: no key has this name, but all come after it.
-    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
-    const range = keyRange(key, request.range_end);
     if (range.end === range.key) {
       refuse('mvcc: watcher range is empty');
       return;
@@ -168,7 +193,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
         return;
       }
     }
-    this.#byId.set(id, { request, createdAt: revision, changes: [], isQuiet: true });
+    this.#byId.set(id, { request, need, createdAt: revision, changes: [], isQuiet: true });
     this.#call.send({ header, watch_id: id, created: true });
     if (request.progress_notify && this.#progressTimer === null) this.#reportLater();
   }
@@ -219,6 +244,13 @@ class WatchCall implements MessageReceiver<WatchRequest> {
         !behind.has(id) && revision >= Math.max(request.start_revision, createdAt),
     };
   }
+}
+
+/** A denial as Go prints the status of a call. Clients compare the text. */
+function reasonOf(denial: ErrorInfo): string {
+  const names = { UNAUTHENTICATED: 'InvalidArgument', LOGIN_EXPIRED: 'Unauthenticated' };
+  const name = names[denial.code as keyof typeof names] ?? 'PermissionDenied';
+  return `rpc error: code = ${name} desc = ${etcdError(denial).message}`;
 }
 
 function addChanges(changes: Change[], rows: readonly WatchRow[]): void {

@@ -9,15 +9,18 @@ import type { Reply } from '../../machine/commands/commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import type { Gate } from '../base/gate.js';
 import type { LocalState } from '../base/local-state.js';
 import type { ServerSession } from '../base/server-session.js';
 
 /** What an API works with. It lasts as long as its replica. */
 export interface Backend {
   readonly replica: ReplicaApi;
-  /** Executes all writes. */
+  /** Executes what the server does itself, without a check of permissions. For the writes of a
+   * client, use `sessionOf` (guarded-calls.ts). */
   readonly session: ServerSession;
   readonly local: LocalState;
+  readonly gate: Gate;
   readonly clock: Clock;
 }
 

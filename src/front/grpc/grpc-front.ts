@@ -25,7 +25,9 @@ import {
 } from '../../http2/http2-connection.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Front } from '../base/front.js';
+import { Gate } from '../base/gate.js';
 import { LocalState } from '../base/local-state.js';
+import type { LoginOptions } from '../base/logins.js';
 import { ServerSession } from '../base/server-session.js';
 import type { Api, Backend } from './api.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
@@ -55,6 +57,7 @@ export interface GrpcFrontDeps {
   readonly log: Log;
   /** Creates the APIs for a replica. */
   readonly apis: (backend: Backend) => readonly Api[];
+  readonly logins: LoginOptions;
   /** See `foreignPageFault`. */
   readonly hostNames: readonly string[];
   /** @default calls are not counted */
@@ -115,11 +118,18 @@ export class GrpcFront implements Front {
     return this.#connections.size + this.#sockets.size;
   }
 
+  /** Decides what the clients of this port may do; null: none is served now. */
+  get gate(): Gate | null {
+    return this.#served?.gate ?? null;
+  }
+
   serve(replica: ReplicaApi): void {
-    const { clock } = this.#deps;
+    const { clock, logins } = this.#deps;
     const session = new ServerSession(replica, clock);
-    const backend = { replica, clock, session, local: new LocalState(replica, session, clock) };
-    backend.local.start();
+    const local = new LocalState(replica, session, clock);
+    const parts = { replica, clock, session, local };
+    const backend = { ...parts, gate: new Gate(parts, logins) };
+    local.start();
     const apis = this.#deps.apis(backend);
     const methods = new Map<string, Method>();
     for (const [service, ofService] of apis.flatMap(({ services }) => Object.entries(services))) {
@@ -136,6 +146,7 @@ export class GrpcFront implements Front {
   leave(): void {
     this.#served?.session.stop();
     this.#served?.local.stop();
+    this.#served?.gate.stop();
     this.#served = null;
     this.#timer?.cancel();
     this.#timer = null;

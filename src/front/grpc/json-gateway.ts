@@ -147,6 +147,7 @@ function errorJson({ code, message, details }: GrpcError): Json {
 /** A call whose messages are JSON. */
 class JsonCall implements Call<never> {
   readonly client: ClientPath;
+  readonly token: string | undefined;
   readonly #response: ServerResponse;
   readonly #method: Method;
   readonly #style: JsonStyle;
@@ -160,6 +161,7 @@ class JsonCall implements Call<never> {
 
   constructor({ request, response, client }: Exchange, method: Method, style: JsonStyle) {
     this.client = client;
+    this.token = request.headers.authorization;
     this.#response = response;
     this.#method = method;
     this.#style = style;

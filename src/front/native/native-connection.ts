@@ -40,6 +40,7 @@ import type { ClientLimit } from '../base/client-limit.js';
 import { type FollowRequest, Follows } from '../base/follows.js';
 import { Alike } from './alike.js';
 import { commandFault } from './command-fault.js';
+import { type NativeAccess, nativeDenial } from './native-access.js';
 import type { NativeFrontDeps, NativeFrontSettings } from './native-options.js';
 
 const overloadedRetryMillis = 20;
@@ -91,7 +92,7 @@ type Standing =
 /** The limits for each client. */
 export type ClientLimits = Readonly<Record<'requests' | 'follows' | 'watches', ClientLimit>>;
 
-export interface NativeConnectionDeps extends NativeFrontDeps {
+export interface NativeConnectionDeps extends Omit<NativeFrontDeps, 'isRoot'>, NativeAccess {
   readonly replica: ReplicaApi;
   readonly limits: ClientLimits;
   readonly meterOf: (method: string) => RequestMeter;
@@ -185,6 +186,12 @@ export class NativeConnection {
     if (close) this.#close(error.message);
   }
 
+  /** Ends what is under way, if the client has lost its access. */
+  authChanged(): void {
+    const denial = nativeDenial(this.#deps, 'read');
+    if (denial !== null) this.#close(denial.message);
+  }
+
   /** Closes a stream beyond the limit of clients that no operator uses. @param ageMillis how long
    * it has been open */
   freeSpace(ageMillis: number): void {
@@ -232,6 +239,8 @@ export class NativeConnection {
       this.#close('this server has joined a cluster: connect again');
       return;
     }
+    const denial = nativeDenial(this.#deps, request.type);
+    if (denial !== null) return this.#refuse(request.id, denial);
     if (this.#stream.clientsMax != null && !forOperators.has(request.type)) {
       this.#isOneTooMany = true;
       this.#refuse(request.id, this.#fullness());

@@ -29,6 +29,7 @@ const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stoppin
 interface Served {
   readonly replica: ReplicaApi;
   readonly redirects: Redirects;
+  readonly stopChecks: () => void;
 }
 
 /** Serves client streams. */
@@ -72,7 +73,10 @@ export class NativeFront implements Front {
   serve(replica: ReplicaApi): void {
     const { leaderlessMillisMax } = this.#settings;
     const redirects = new Redirects({ ...this.#deps, replica, leaderlessMillisMax });
-    this.#served = { replica, redirects };
+    const stopChecks = replica.onAuthChanged(() => {
+      for (const connection of this.#connections.keys()) connection.authChanged();
+    });
+    this.#served = { replica, redirects, stopChecks };
   }
 
   /** Serves a stream until it ends. */
@@ -80,8 +84,9 @@ export class NativeFront implements Front {
     const served = this.#served;
     if (served === null) return stream.close();
     const { clock, log } = this.#deps;
+    const isRoot = this.#deps.isRoot?.(stream) === true;
     const shared = { limits: this.#limits, meterOf: this.#meterOf };
-    const deps = { clock, log, replica: served.replica, ...shared };
+    const deps = { clock, log, isRoot, replica: served.replica, ...shared };
     const connection = new NativeConnection(stream, this.#settings, deps);
     this.#connections.set(connection, clock.monotonicMillis());
     connection.onEnd((reason) => {
@@ -94,6 +99,7 @@ export class NativeFront implements Front {
 
   leave(): void {
     const addresses = this.#served?.replica.otherAddresses() ?? [];
+    this.#served?.stopChecks();
     this.#served = null;
     this.#look?.cancel();
     this.#look = null;

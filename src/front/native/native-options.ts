@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.js';
 import { recordBytesMaxDefault } from '../../base/limits.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
+import type { ClientStream } from '../../transport/api/transport.js';
 
 /** The limits for each client. */
 export interface NativeFrontOptions {
@@ -49,4 +50,7 @@ export interface NativeFrontDeps {
   readonly log: Log;
   /** @default nobody reads the counts */
   readonly meters?: Meters;
+  /** Whether a client has proved that it may do everything, as by the secret of the cluster. Others
+   * only get the status while authentication is on. @default none has */
+  readonly isRoot?: (stream: ClientStream) => boolean;
 }

@@ -51,6 +51,9 @@ const statuses: Partial<Record<ErrorCode, keyof typeof statusCode>> = {
   TRIMMED: 'outOfRange',
   COMPACTED: 'outOfRange',
   FUTURE_REVISION: 'outOfRange',
+  UNAUTHENTICATED: 'unauthenticated',
+  LOGIN_EXPIRED: 'unauthenticated',
+  PERMISSION_DENIED: 'permissionDenied',
   DAMAGED: 'dataLoss',
 };
 

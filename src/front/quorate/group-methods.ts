@@ -11,6 +11,7 @@ import type { Reply } from '../../machine/commands/commands.js';
 import type { Consume, GroupState } from '../../machine/commands/group-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../grpc/api.js';
+import { sessionOf } from '../grpc/guarded-calls.js';
 import { grpcError, orFail, whileServing } from './calls.js';
 import * as messages from './messages.js';
 import { recordOf } from './stream-methods.js';
@@ -20,10 +21,10 @@ const answerBytesMax = 1024 * 1024;
 
 /** The methods by their names. */
 export function groupMethods(backend: Backend): Service {
-  const { replica, session } = backend;
+  const { replica } = backend;
   const write = (order: Order, call: Call<object>): void => {
     const answer = orFail(call, () => call.reply({}));
-    session.execute(order, answer);
+    sessionOf(call).execute(order, answer);
   };
   return {
     Receive: unary(messages.ReceiveRequest, messages.ReceiveResponse, (request, call) => {
@@ -88,7 +89,7 @@ class Reception {
   }
 
   #ask(): void {
-    const { session, replica } = this.#backend;
+    const { replica } = this.#backend;
     const { from_seq: createAt, limit } = this.#request;
     const delivered = orFail(this.#call, (reply: Reply) => {
       const { seqs, deliveries, index } = replyOf(reply, 'delivered');
@@ -98,7 +99,10 @@ class Reception {
         this.#read(seqs, deliveries);
       });
     });
-    session.execute(consume(this.#request, { createAt, limit: limit || 1 }), delivered);
+    sessionOf(this.#call).execute(
+      consume(this.#request, { createAt, limit: limit || 1 }),
+      delivered,
+    );
   }
 
   #wait(): void {

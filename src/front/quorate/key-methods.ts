@@ -27,6 +27,7 @@ import type {
 import type { KeysRead } from '../../replica/api.js';
 import type { WriteAnswer } from '../base/server-session.js';
 import type { Backend } from '../grpc/api.js';
+import { sessionOf } from '../grpc/guarded-calls.js';
 import {
   badRequest,
   claimOf,
@@ -45,7 +46,7 @@ const pageBytesMax = 1024 * 1024;
 
 /** The methods by their names. @param valueBytesMax the largest value */
 export function keyMethods(backend: Backend, valueBytesMax: number): Service {
-  const { replica, session } = backend;
+  const { replica } = backend;
   return {
     Get: unary(messages.GetRequest, messages.GetResponse, (request, call) => {
       const { limit, revision, stale } = request;
@@ -69,7 +70,10 @@ export function keyMethods(backend: Backend, valueBytesMax: number): Service {
       const op = { op: 'put', key, value, lease, prevKv: false, ...ttl } as const;
       const write = fenced(conditional(op, request.expect_mod_revision), claimOf(request.fence));
       const answer = written<PutResult>(call, 'put', (revision) => call.reply({ revision }));
-      session.execute(once(write, idempotency(request.idempotency_key), 'put', key), answer);
+      sessionOf(call).execute(
+        once(write, idempotency(request.idempotency_key), 'put', key),
+        answer,
+      );
     }),
 
     Delete: unary(messages.DeleteRequest, messages.DeleteResponse, (request, call) => {
@@ -80,7 +84,7 @@ export function keyMethods(backend: Backend, valueBytesMax: number): Service {
       const answer = written<DeleteRangeResult>(call, 'deleted', (revision, { count }) => {
         call.reply({ revision, count });
       });
-      session.execute(fenced(conditional(op, expected), claimOf(request.fence)), answer);
+      sessionOf(call).execute(fenced(conditional(op, expected), claimOf(request.fence)), answer);
     }),
 
     Watch: serverStreaming(messages.WatchRequest, messages.WatchResponse, (request, call) => {
@@ -96,8 +100,8 @@ export function keyMethods(backend: Backend, valueBytesMax: number): Service {
   };
 }
 
-/** @throws GrpcFailure */
-function rangeOf({
+/** The keys of a request. @throws GrpcFailure */
+export function rangeOf({
   key,
   prefix,
 }: Pick<ValueOf<typeof messages.GetRequest>, 'key' | 'prefix'>): KeyRange {

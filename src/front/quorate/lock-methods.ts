@@ -14,6 +14,7 @@ import { fenced, wholeRange } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { type KeyRange, sequentialKey, type TxnOp } from '../../machine/commands/key-commands.js';
 import { type Backend, replyOf } from '../grpc/api.js';
+import { sessionOf } from '../grpc/guarded-calls.js';
 import { LockTurn, type Place } from '../grpc/lock-turn.js';
 import { badRequest, claimOf, grpcError, orFail, whileServing } from './calls.js';
 import * as messages from './messages.js';
@@ -38,7 +39,7 @@ export function lockMethods(backend: Backend): Service {
         call.reply({ lease, ttl_millis: ttlMillis });
       });
       const ttlMillis = request.ttl_millis || leaseTtlMillisDefault;
-      session.execute({ op: 'grantLease', lease: 0, ttlMillis }, answer);
+      sessionOf(call).execute({ op: 'grantLease', lease: 0, ttlMillis }, answer);
     }),
 
     KeepAlive: unary(messages.LeaseRequest, messages.LeaseResponse, ({ lease }, call) => {
@@ -53,7 +54,7 @@ export function lockMethods(backend: Backend): Service {
 
     RevokeLease: unary(messages.LeaseRequest, messages.Empty, ({ lease }, call) => {
       const answer = orFail(call, () => call.reply({}));
-      session.execute({ op: 'revokeLease', lease }, answer);
+      sessionOf(call).execute({ op: 'revokeLease', lease }, answer);
     }),
 
     Lock: unary(messages.LockRequest, messages.Fence, (request, call) => {
@@ -70,7 +71,7 @@ export function lockMethods(backend: Backend): Service {
     Unlock: unary(messages.Fence, messages.Empty, (fence, call) => {
       const remove = { op: 'deleteRange', key: fence.key, end: null, prevKv: false } as const;
       const answer = orFail(call, () => call.reply({}));
-      session.execute(fenced(remove, claimOf(fence)), answer);
+      sessionOf(call).execute(fenced(remove, claimOf(fence)), answer);
     }),
   };
 }
@@ -88,9 +89,9 @@ function enter(backend: Backend, request: LockRequest, call: LockCall): void {
       if (replyOf(again, 'txn').succeeded) awaitTurn(backend, request, place, call);
       else if (!call.isOver) enter(backend, request, call);
     });
-    backend.session.execute(fenced(put, place), written);
+    sessionOf(call).execute(fenced(put, place), written);
   });
-  backend.session.execute(entering(request), entered);
+  sessionOf(call).execute(entering(request), entered);
 }
 
 /** The places of a lock. A colon comes after all digits. */

@@ -200,3 +200,7 @@ export const Member = new MessageType({
 });
 
 export const MembersResponse = new MessageType({ members: repeated(message(1, Member)) });
+
+export const AuthenticateRequest = new MessageType({ name: string(1), password: string(2) });
+
+export const AuthenticateResponse = new MessageType({ token: string(1) });

@@ -7,12 +7,15 @@ import { statusCode } from '../../grpc/grpc-status.js';
 import { type Service, serverStreaming, unary } from '../../grpc/methods.js';
 import { enumeration, MessageType, string } from '../../grpc/protobuf.js';
 import { type ProtoFile, reflectionServices } from '../../grpc/reflection.js';
+import type { LoginResult } from '../base/logins.js';
 import { type Api, type Backend, isServing, statusFor } from '../grpc/api.js';
-import { withCheckedNumbers } from './calls.js';
+import { guarded } from '../grpc/guarded-calls.js';
+import { badRequest, grpcError, orFail, withCheckedNumbers } from './calls.js';
 import { groupMethods } from './group-methods.js';
 import { keyMethods } from './key-methods.js';
 import { lockMethods } from './lock-methods.js';
 import * as messages from './messages.js';
+import { quorateRules } from './quorate-rules.js';
 import { streamMethods } from './stream-methods.js';
 
 const serviceName = 'quorate.v1.Quorate';
@@ -40,7 +43,11 @@ export function quorateApi(backend: Backend, recordBytesMax: number): Api {
   });
   return {
     services: {
-      [serviceName]: service,
+      ...guarded(
+        { gate: backend.gate, rules: quorateRules, errorOf: grpcError },
+        { [serviceName]: service },
+      ),
+      // These two show nothing of the cluster but whether it serves.
       'grpc.health.v1.Health': health,
       ...reflectionServices(files),
     },
@@ -49,7 +56,7 @@ export function quorateApi(backend: Backend, recordBytesMax: number): Api {
   };
 }
 
-function clusterMethods({ replica }: Backend): Service {
+function clusterMethods({ replica, gate }: Backend): Service {
   return {
     Status: unary(messages.Empty, messages.StatusResponse, (_request, call) => {
       const { cluster, clusterId, self, leader, term, ...status } = replica.status();
@@ -73,6 +80,19 @@ function clusterMethods({ replica }: Backend): Service {
       });
       call.reply({ members });
     }),
+
+    Authenticate: unary(
+      messages.AuthenticateRequest,
+      messages.AuthenticateResponse,
+      (login, call) => {
+        const answer = orFail(call, (result: LoginResult) => {
+          if ('token' in result) call.reply(result);
+          else if (result.fault === 'off') call.fail(badRequest('authentication is off').error);
+          else call.fail(grpcError({ code: 'UNAUTHENTICATED', message: 'wrong name or password' }));
+        });
+        gate.logins.logIn({ ...login, host: call.client.host }, answer);
+      },
+    ),
   };
 }
 

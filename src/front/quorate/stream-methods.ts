@@ -21,6 +21,7 @@ import type { RecordsRead } from '../../replica/api.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { Follows } from '../base/follows.js';
 import { type Backend, replyOf } from '../grpc/api.js';
+import { sessionOf } from '../grpc/guarded-calls.js';
 import {
   badRequest,
   checkNumbers,
@@ -51,16 +52,16 @@ const pipelinedBytesMax = 4 * 1024 * 1024;
 
 /** The methods by their names. @param recordBytesMax the largest record */
 export function streamMethods(backend: Backend, recordBytesMax: number): Service {
-  const { replica, session } = backend;
+  const { replica } = backend;
   const { AppendRequest, AppendResponse, ReadResponse } = messages;
   return {
     Append: unary(AppendRequest, AppendResponse, (request, call) => {
       const answer = orFail(call, (reply: Reply) => call.reply(appendResponse(reply)));
-      session.execute(appendOrder(request, recordBytesMax), answer);
+      sessionOf(call).execute(appendOrder(request, recordBytesMax), answer);
     }),
 
     AppendPipeline: streaming(AppendRequest, AppendResponse, (call) => {
-      return new Pipeline(backend, call, recordBytesMax);
+      return new Pipeline(call, recordBytesMax);
     }),
 
     Read: unary(messages.ReadRequest, ReadResponse, (request, call) => {
@@ -90,7 +91,7 @@ export function streamMethods(backend: Backend, recordBytesMax: number): Service
       if (stream === '') throw badRequest('name the stream to trim');
       const change = { kind: 'trim', beforeSeq: before_seq } as const;
       const answer = orFail(call, () => call.reply({}));
-      session.execute({ op: 'changeStream', stream, change }, answer);
+      sessionOf(call).execute({ op: 'changeStream', stream, change }, answer);
     }),
   };
 }
@@ -137,7 +138,6 @@ function appendResponse(reply: Reply): AppendResponse {
  * requests, and an error ends the call only after all earlier answers.
  */
 class Pipeline implements MessageReceiver<AppendRequest> {
-  readonly #backend: Backend;
   readonly #call: Call<AppendResponse>;
   readonly #recordBytesMax: number;
   /** For each open append, in order: what sends its answer, once there is one. */
@@ -147,8 +147,7 @@ class Pipeline implements MessageReceiver<AppendRequest> {
   /** An append has failed, so no later one is begun. */
   #hasFailed = false;
 
-  constructor(backend: Backend, call: Call<AppendResponse>, recordBytesMax: number) {
-    this.#backend = backend;
+  constructor(call: Call<AppendResponse>, recordBytesMax: number) {
     this.#call = call;
     this.#recordBytesMax = recordBytesMax;
   }
@@ -167,7 +166,7 @@ class Pipeline implements MessageReceiver<AppendRequest> {
     };
     try {
       const order = appendOrder(checkNumbers(request), this.#recordBytesMax);
-      this.#backend.session.execute(order, (outcome) => {
+      sessionOf(this.#call).execute(order, (outcome) => {
         const send = orFail(call, (reply: Reply) => call.send(appendResponse(reply)));
         settle(!outcome.ok, () => send(outcome));
       });

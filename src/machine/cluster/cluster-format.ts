@@ -16,6 +16,7 @@ import {
   u64,
   type Variants,
 } from '../../wire/bytes/format.js';
+import { caller } from '../auth/auth-format.js';
 import { type CommandFormats, place, type RowFormats } from '../command-format.js';
 import type {
   PolicySetting,
@@ -25,7 +26,7 @@ import type {
   VersionCommand,
   VersionReply,
 } from '../commands/commands.js';
-import type { MemberRow, PolicyRow, SessionRow } from '../snapshot/state-rows.js';
+import type { CallerRow, MemberRow, PolicyRow, SessionRow } from '../snapshot/state-rows.js';
 
 /** Longest text in a row, UTF-8 bytes: that of a configuration (wire/log/configuration-codec). */
 const textBytesMax = 16 * 1024;
@@ -48,6 +49,7 @@ function words(count: Format<number>, bytesMax: number): Format<readonly PolicyS
 const sessionCommands: CommandFormats<SessionCommand> = {
   // `frees`, because a client needs a session to free space. The number of sessions is limited.
   registerSession: { code: 1, weight: 'frees', body: empty },
+  registerCaller: { code: 51, weight: 'frees', body: record({ caller }) },
   closeSession: { code: 2, weight: 'frees', body: record({ session: u64 }) },
 };
 
@@ -56,8 +58,9 @@ const sessionReplies: Variants<SessionReply, 'kind'> = {
   closed: { code: 2, body: record(place) },
 };
 
-const sessionRows: RowFormats<SessionRow> = {
+const sessionRows: RowFormats<SessionRow | CallerRow> = {
   session: { code: 7, body: record({ id: u64, nextSequence: u64, firstKept: u64 }) },
+  caller: { code: 55, place: 'among', body: record({ caller }) },
 };
 
 const memberRows: RowFormats<MemberRow> = {

@@ -1,18 +1,20 @@
 /**
  * Builds commands that the client library and the front ends both need: writes with a fence, a
- * condition or an idempotency key, and ranges that take several answers. So these mean the same in
- * every protocol.
+ * condition or an idempotency key, ranges that take several answers, and the permissions that all
+ * these need. So they mean the same in every protocol.
  */
 
 import { QuorateError } from '../../base/errors.js';
 import { keyBytesMax } from '../../base/limits.js';
 import { utf8Bytes } from '../../base/utf8.js';
+import { type KeyAccess, type Need, toRead, toUseLease, toWrite } from './auth-commands.js';
 import type { Command, Reply } from './commands.js';
 import type {
   AddResult,
   Claim,
   DeleteRangeOp,
   DeleteRangeResult,
+  KeyOp,
   KeyRange,
   KeyResult,
   KeyValue,
@@ -180,4 +182,40 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
     return end;
   }
   return new Uint8Array(0);
+}
+
+/** What a command or a read needs, whichever branches it takes. What is not listed needs root. */
+export function needOf(op: Command | Order | KeyOp): Need {
+  const all: KeyAccess[] = [];
+  return addAccess(op, all) ? all : 'root';
+}
+
+/** @returns false: the operation needs root */
+function addAccess(op: Command | Order | KeyOp, all: KeyAccess[]): boolean {
+  switch (op.op) {
+    case 'range':
+      all.push(toRead(op));
+      return true;
+    case 'put': {
+      const range = { key: op.key, end: op.sequential ? prefixEnd(op.key) : null };
+      all.push(toWrite(range));
+      if (op.prevKv) all.push(toRead(range));
+      if (op.lease) all.push(toUseLease(op.lease));
+      return true;
+    }
+    case 'deleteRange':
+      all.push(toWrite(op));
+      if (op.prevKv) all.push(toRead(op));
+      return true;
+    case 'txn':
+      for (const compare of op.compares) all.push(toRead(compare));
+      return [...op.success, ...op.failure].every((inner) => addAccess(inner, all));
+    case 'writeOnce':
+      return addAccess(op.write, all);
+    case 'revokeLease':
+      all.push(toUseLease(op.lease));
+      return true;
+    default:
+      return op.op === 'grantLease';
+  }
 }

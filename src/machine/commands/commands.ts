@@ -5,6 +5,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Index, Term } from '../../raft/types.js';
+import type { AuthReply, Caller, ChangeAuth } from './auth-commands.js';
 import type { GroupCommand, GroupReply } from './group-commands.js';
 import type {
   AddResult,
@@ -21,6 +22,13 @@ import type { SessionTag } from './session-tag.js';
 /** Opens a session. Reply: `session`. Untagged: a repeat opens another, unused session. */
 export interface RegisterSession {
   readonly op: 'registerSession';
+}
+
+/** Opens a session whose commands need the permissions of a caller when they are applied. Those of
+ * other sessions need none. Reply: `session`. */
+export interface RegisterCaller {
+  readonly op: 'registerCaller';
+  readonly caller: Caller;
 }
 
 /** Closes a session and deletes its stored replies. */
@@ -141,7 +149,7 @@ export interface CheckState {
 }
 
 /** Commands about sessions. */
-export type SessionCommand = RegisterSession | CloseSession;
+export type SessionCommand = RegisterSession | RegisterCaller | CloseSession;
 
 /** Commands about streams. */
 export type StreamCommand = Append | ChangeStream;
@@ -157,6 +165,7 @@ export type Command =
   | LeaseCommand
   | GroupCommand
   | WriteOnce
+  | ChangeAuth
   | SetPolicy
   | VersionCommand;
 
@@ -205,6 +214,7 @@ export type Reply =
   | KeyReply
   | LeaseReply
   | GroupReply
+  | AuthReply
   | ({ readonly kind: 'policySet' } & Done)
   | VersionReply
   | ({ readonly kind: 'refused'; readonly error: ErrorInfo } & Done);

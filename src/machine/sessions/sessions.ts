@@ -10,10 +10,16 @@
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Index } from '../../raft/types.js';
+import type { Caller } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply, SessionCommand } from '../commands/commands.js';
 import type { KeyResult, KeyValue } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
-import { type ReplyRow, type SessionRow, StateRowError } from '../snapshot/state-rows.js';
+import {
+  type CallerRow,
+  type ReplyRow,
+  type SessionRow,
+  StateRowError,
+} from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** Most sessions. One more closes the least recently used one. */
@@ -42,6 +48,8 @@ const proceed: Admission = { kind: 'proceed' };
 
 interface Session {
   readonly id: number;
+  /** Whose permissions its commands need; null: they need none. */
+  caller: Caller | null;
   /** The `Sessions.#epoch` it was made in. An older one means frozen: copied before it changes. */
   readonly epoch: number;
   nextSequence: number;
@@ -54,8 +62,10 @@ interface Session {
   bytes: number;
 }
 
+type Row = SessionRow | CallerRow | ReplyRow;
+
 /** All sessions of a machine. */
-export class Sessions implements StatePart<SessionCommand, SessionRow | ReplyRow> {
+export class Sessions implements StatePart<SessionCommand, Row> {
   /** In the order of their last use, the least recent first. */
   readonly #byId = new Map<number, Session>();
   #newest = 0;
@@ -69,8 +79,8 @@ export class Sessions implements StatePart<SessionCommand, SessionRow | ReplyRow
   }
 
   apply({ index, term }: ApplyMeta, command: SessionCommand): Reply {
-    if (command.op === 'registerSession') {
-      this.register(index);
+    if (command.op !== 'closeSession') {
+      this.register(index, command.op === 'registerCaller' ? command.caller : null);
       return { kind: 'session', session: index, index, term };
     }
     this.close(command.session);
@@ -78,7 +88,7 @@ export class Sessions implements StatePart<SessionCommand, SessionRow | ReplyRow
   }
 
   /** Opens a session. @param id the index of the entry that registers it. */
-  register(id: Index): void {
+  register(id: Index, caller: Caller | null = null): void {
     assert(!this.#byId.has(id), 'a session is registered once');
     if (this.#byId.size >= sessionsMax) {
       for (const oldest of this.#byId.keys()) {
@@ -88,8 +98,13 @@ export class Sessions implements StatePart<SessionCommand, SessionRow | ReplyRow
     }
     const epoch = this.#epoch;
     const kept = { firstKept: 1, replies: [], head: 0, bytes: 0 };
-    this.#byId.set(id, { id, epoch, nextSequence: 1, ...kept });
+    this.#byId.set(id, { id, caller, epoch, nextSequence: 1, ...kept });
     this.#newest = id;
+  }
+
+  /** Whose permissions the commands of a session need; null: they need none. */
+  callerOf(id: number): Caller | null {
+    return this.#byId.get(id)?.caller ?? null;
   }
 
   /** Closes a session. No effect if it does not exist. */
@@ -156,7 +171,8 @@ export class Sessions implements StatePart<SessionCommand, SessionRow | ReplyRow
   }
 
   /** Sessions come with the least recently used first, each followed by its replies. */
-  restore(row: SessionRow | ReplyRow): void {
+  restore(row: Row): void {
+    if (row.kind === 'caller') return this.#restoreCaller(row.caller);
     if (row.kind === 'reply') return this.#restoreReply(row.reply);
     this.restored();
     const { id, nextSequence, firstKept } = row;
@@ -169,8 +185,14 @@ export class Sessions implements StatePart<SessionCommand, SessionRow | ReplyRow
     }
     const epoch = this.#epoch;
     const kept = { firstKept, replies: [], head: 0, bytes: 0 };
-    this.#byId.set(id, { id, epoch, nextSequence, ...kept });
+    this.#byId.set(id, { id, caller: null, epoch, nextSequence, ...kept });
     this.#newest = id;
+  }
+
+  #restoreCaller(caller: Caller): void {
+    const session = this.#byId.get(this.#newest);
+    if (session?.caller !== null) throw new StateRowError('a caller of no session');
+    session.caller = caller;
   }
 
   #restoreReply(reply: Reply): void {
@@ -229,9 +251,10 @@ export class Sessions implements StatePart<SessionCommand, SessionRow | ReplyRow
   }
 }
 
-function* rowsOf(sessions: readonly Session[]): Generator<SessionRow | ReplyRow> {
-  for (const { id, nextSequence, firstKept, replies, head } of sessions) {
+function* rowsOf(sessions: readonly Session[]): Generator<Row> {
+  for (const { id, caller, nextSequence, firstKept, replies, head } of sessions) {
     yield { kind: 'session', id, nextSequence, firstKept };
+    if (caller !== null) yield { kind: 'caller', caller };
     for (let at = head; at < replies.length; at++) {
       yield { kind: 'reply', reply: replies[at] as Reply };
     }

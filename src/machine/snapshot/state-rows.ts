@@ -6,11 +6,12 @@
  *
  * Order: policy · tombstones · history · leases · keys and their versions · sessions, each with its
  * replies · time checkpoints · streams, each with the rows that belong to it · consumer groups,
- * each with its open records · delays · idempotency keys.
+ * each with its open records · delays · idempotency keys · roles and users.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';
+import type { Caller, Permission, User } from '../commands/auth-commands.js';
 import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
 import type { Deadline } from '../deadlines.js';
 
@@ -219,6 +220,22 @@ export interface SessionRow {
   readonly firstKept: number;
 }
 
+/** The caller of the last session, if it has one. */
+export interface CallerRow {
+  readonly kind: 'caller';
+  readonly caller: Caller;
+}
+
+/** Rows of users and roles, each by ascending name. A state that never had any has none. */
+export type AuthRow =
+  | { readonly kind: 'auth'; readonly revision: number; readonly tokenKey: Uint8Array | null }
+  | { readonly kind: 'role'; readonly name: string }
+  /** A permission of the last role. */
+  | ({ readonly kind: 'permission' } & Permission)
+  | ({ readonly kind: 'user'; readonly name: string } & Omit<User, 'roles'>)
+  /** A role of the last user. */
+  | { readonly kind: 'userRole'; readonly name: string };
+
 /** A reply that a session stores. */
 export interface ReplyRow {
   readonly kind: 'reply';
@@ -242,10 +259,12 @@ export type StateRow =
   | LeaseRow
   | KeyRow
   | SessionRow
+  | CallerRow
   | ReplyRow
   | StreamRows
   | GroupRow
   | DelayRow
+  | AuthRow
   | IdempotencyRow;
 
 /** The state of a machine at one moment. It stays the same, whatever is applied later. */

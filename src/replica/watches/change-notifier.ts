@@ -1,8 +1,9 @@
 /**
  * Notifies clients of changes after each slice of applied entries: records appended to a stream,
- * and changes of watched keys.
+ * changes of watched keys, and changes of users and roles.
  */
 
+import type { AuthState } from '../../machine/commands/auth-commands.js';
 import type { Machine } from '../../machine/machine.js';
 import type { ClientWatches, ReplicaApi, WatchListener } from '../api.js';
 import type { LocalReadsDeps } from '../reads/local-reads.js';
@@ -16,6 +17,9 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
   readonly streams: StreamChanges;
   readonly #keys: KeyWatches;
   readonly #commands = new Set<CommandListener>();
+  readonly #authListeners = new Set<() => void>();
+  /** Users and roles as they were last reported. */
+  #auth: AuthState | undefined;
   /** Null: this server is in no cluster yet. */
   #machine: Machine | null = null;
 
@@ -40,6 +44,11 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     return () => void this.#commands.delete(applied);
   }
 
+  onAuthChanged(changed: () => void): () => void {
+    this.#authListeners.add(changed);
+    return () => void this.#authListeners.delete(changed);
+  }
+
   /** A command was applied, and nobody has its reply yet. */
   readonly commandApplied: CommandListener = (reply, entry) => {
     if (this.#commands.size > 0) for (const applied of this.#commands) applied(reply, entry);
@@ -47,6 +56,7 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
 
   /** A slice of entries was applied. */
   applied(): void {
+    this.#reportAuth();
     this.streams.applied();
     this.#keys.applied();
   }
@@ -54,7 +64,15 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
   /** Replaces the machine, after a snapshot was installed. */
   renewed(machine: Machine): void {
     this.#machine = machine;
+    this.#reportAuth();
     this.streams.renewed(machine);
     this.#keys.renewed();
+  }
+
+  #reportAuth(): void {
+    const auth = this.#machine?.auth.state;
+    if (auth === this.#auth) return;
+    this.#auth = auth;
+    for (const changed of this.#authListeners) changed();
   }
 }

@@ -3,6 +3,8 @@
  * secret, which keeps out everyone without it, or the setting `open`.
  */
 
+import type { Log } from '../../base/log.js';
+import type { ReplicaApi } from '../../replica/api.js';
 import type { NetworkSecret } from '../../transport/gate/network-secret.js';
 import { hostOf, isLoopbackHost } from '../../wire/bytes/addresses.js';
 
@@ -40,4 +42,17 @@ export function exposureWarning(config: Exposed): string | null {
   }
   if (config.secret !== null || config.trustedCaFile === null) return null;
   return 'without a secret, programs on this machine can use the library without a certificate';
+}
+
+/** Warns whenever a server without a secret learns that authentication is on. */
+export function warnOfOpenPeers(replica: ReplicaApi, log: Log): void {
+  let wasOn = false;
+  replica.onAuthChanged(() => {
+    const isOn = replica.auth?.state.tokenKey != null;
+    const message =
+      'authentication is on, but the cluster has no secret: anyone who can reach this port can ' +
+      'join as a server and get all data; give all servers a secret (--secret-file FILE)';
+    if (isOn && !wasOn) log.warn({}, message);
+    wasOn = isOn;
+  });
 }

@@ -27,6 +27,7 @@ class LocalStream implements ClientStream {
   readonly clientId: string;
   readonly remoteAddress: string;
   readonly isOnThisHost = true;
+  readonly isInProcess = true;
   readonly silentMillis = 0;
   other: LocalStream | null = null;
   /** Converts arriving frames: the client's end copies them. */

@@ -85,6 +85,8 @@ export interface ClientStream {
   readonly remoteAddress: string;
   /** The other end is on this machine, as in `LinkPath`. */
   readonly isOnThisHost: boolean;
+  /** The other end is in this process. */
+  readonly isInProcess?: true;
   /** Set if the server had already reached its limit of clients: this limit. Such a stream serves
    * only operators. @default null: the limit was not reached */
   readonly clientsMax?: number | null;

@@ -55,6 +55,8 @@ export interface ClientAcceptorDeps {
   readonly accepted: (socket: TLSSocket, clientId: string) => void;
   /** Serves a connection that uses HTTP. @default it is closed */
   readonly http?: HttpHandler | undefined;
+  /** Whether authentication is on. @default it is off */
+  readonly hasUsers?: (() => boolean) | undefined;
   /** For HTTP with TLS. @default it is not served */
   readonly certificates?: Certificates | null;
   /** A client was refused because it does not have the secret. */
@@ -188,8 +190,10 @@ export class ClientAcceptor {
 
   #acceptHttp(socket: Socket): void {
     const { secret, http, certificates = null, unknownPeer } = this.#deps;
-    const client = clientPathOf(socket);
-    const fault = accessFault(client, certificates, secret !== null);
+    const hasUsers = this.#deps.hasUsers?.() === true;
+    const protection = { certificates, hasSecret: secret !== null, hasUsers };
+    const client = clientPathOf(socket, protection);
+    const fault = accessFault(client, protection);
     if (fault !== null) unknownPeer(remoteAddressOf(socket), fault);
     if (fault === null && http !== undefined) http(socket, client);
     else socket.destroy();

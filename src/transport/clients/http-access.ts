@@ -3,13 +3,16 @@
  * client has the secret of the cluster.
  *
  * Invariants: with trusted authorities, only clients with a certificate of one of them are served.
- * Otherwise a closed cluster serves only clients on the machine of the server. A server with a
- * certificate serves no other machine without TLS.
+ * Otherwise a closed cluster serves only clients on the machine of the server, and those that must
+ * log in. A server with a certificate serves no other machine without TLS.
  */
 
 import type { Socket } from 'node:net';
 import { createServer, type Server, TLSSocket } from 'node:tls';
 import { isOnThisHost, plainHost } from '../addresses/socket-path.js';
+
+/** Longest common name that can be a user. RFC 5280 allows 64 characters. */
+const nameCharsMax = 256;
 
 /** The certificates of a server, as PEM text. */
 export interface Certificates {
@@ -17,29 +20,51 @@ export interface Certificates {
   readonly key: string;
   /** The authorities that sign certificates of clients. @default clients need none */
   readonly ca?: string;
+  /** Whether the common name in such a certificate is a user. @default false */
+  readonly namesAreUsers?: boolean;
+}
+
+/** How a client is connected. See `ClientPath` in grpc/methods.ts. */
+export interface HttpClient {
+  readonly isOnThisHost: boolean;
+  readonly usesTls: boolean;
+  readonly host: string;
+  readonly certifiedName: string | undefined;
+  readonly needsLogin: boolean;
 }
 
 /** Serves a connection that speaks HTTP. */
-export type HttpHandler = (
-  socket: Socket,
-  client: { readonly isOnThisHost: boolean; readonly usesTls: boolean },
-) => void;
+export type HttpHandler = (socket: Socket, client: HttpClient) => void;
 
-/** How a client is connected. */
-export function clientPathOf(socket: Socket): Parameters<HttpHandler>[1] {
-  const isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
-  return { isOnThisHost: isHere, usesTls: socket instanceof TLSSocket };
+/** What protects a server. */
+interface Protection {
+  readonly certificates: Certificates | null;
+  readonly hasSecret: boolean;
+  /** Whether authentication is on. */
+  readonly hasUsers: boolean;
 }
 
-/** Returns why a client is not served, or null. Its TLS handshake, if any, has succeeded. */
+/** How a client is connected. Its TLS handshake, if any, has succeeded. */
+export function clientPathOf(socket: Socket, { certificates, hasSecret }: Protection): HttpClient {
+  const host = plainHost(socket.remoteAddress ?? '');
+  const isHere = isOnThisHost(socket, host);
+  const usesTls = socket instanceof TLSSocket;
+  const hasName = usesTls && socket.authorized && certificates?.namesAreUsers === true;
+  // A certificate with several common names has a list here, and proves none of them.
+  const name: unknown = hasName ? socket.getPeerCertificate().subject?.CN : undefined;
+  const certifiedName = typeof name === 'string' && name.length <= nameCharsMax ? name : undefined;
+  const needsLogin = hasSecret && !isHere && certificates?.ca === undefined;
+  return { isOnThisHost: isHere, usesTls, host, certifiedName, needsLogin };
+}
+
+/** Returns why a client is not served, or null. */
 export function accessFault(
-  { isOnThisHost, usesTls }: Parameters<HttpHandler>[1],
-  certificates: Certificates | null,
-  hasSecret: boolean,
+  { isOnThisHost, usesTls }: Pick<HttpClient, 'isOnThisHost' | 'usesTls'>,
+  { certificates, hasSecret, hasUsers }: Protection,
 ): string | null {
   if (certificates?.ca !== undefined) return usesTls ? null : 'it has no TLS certificate';
   if (isOnThisHost) return null;
-  if (hasSecret) return 'it speaks HTTP, which has no secret';
+  if (hasSecret && !hasUsers) return 'it speaks HTTP, which has no secret';
   return certificates === null || usesTls ? null : 'it speaks HTTP without TLS';
 }
 

@@ -75,6 +75,8 @@ export interface TransportDeps {
   readonly http?: HttpHandler;
   /** @default nobody reads the counts */
   readonly meters?: Meters;
+  /** Whether authentication is on. @default it is off */
+  readonly hasUsers?: () => boolean;
 }
 
 /**
@@ -170,6 +172,7 @@ class LibP2pTransport implements MeasuredTransport {
       },
       unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
       http: deps.http,
+      hasUsers: deps.hasUsers,
       certificates: options.certificates,
     });
   }

@@ -52,6 +52,9 @@ const errorCodes: readonly (ErrorCode | null)[] = [
   'LOCKED',
   'STATE_FULL',
   'BEHIND',
+  'UNAUTHENTICATED',
+  'LOGIN_EXPIRED',
+  'PERMISSION_DENIED',
 ];
 
 const hasLeader = 1;

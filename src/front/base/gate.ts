@@ -1,0 +1,141 @@
+/**
+ * Decides who makes a request, and whether they may. Every protocol with logins asks here. Reads
+ * are checked against what this server has applied. Writes go through a session of their caller, so
+ * the machine checks them again at their place in the log.
+ *
+ * Invariant: no data is read before this server has been up to date once. After a start it applies
+ * old entries again, and among them may be those from before authentication was turned on.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import { anonymous, type Caller, type Need } from '../../machine/commands/auth-commands.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { LocalState } from './local-state.js';
+import { type LoginOptions, Logins, type LoginsDeps } from './logins.js';
+import type { ServerSession } from './server-session.js';
+
+/** With more sessions than this, the idle ones are dropped. */
+const sessionsMax = 1000;
+
+const invalidToken: ErrorInfo = {
+  code: 'LOGIN_EXPIRED',
+  message: 'the token is not valid, or has expired: log in again',
+};
+
+const noUsers: ErrorInfo = {
+  code: 'PERMISSION_DENIED',
+  message: 'authentication is off, so this server only serves programs on its own machine',
+};
+
+/** What a request shows of its sender. A `Call` is one. */
+export interface Credentials {
+  /** The value of the header `authorization`, with or without `Bearer`. */
+  readonly token: string | undefined;
+  /** See `ClientPath`. */
+  readonly client: { readonly certifiedName?: string | undefined; readonly needsLogin?: boolean };
+}
+
+export interface GateDeps extends LoginsDeps {
+  readonly session: ServerSession;
+}
+
+/** See the head of the file. */
+export class Gate {
+  readonly replica: ReplicaApi;
+  readonly logins: Logins;
+  readonly local: LocalState;
+  readonly #session: ServerSession;
+  /** By the password index and the name of their callers. */
+  readonly #sessions = new Map<string, ServerSession>();
+  readonly #anonymous: ServerSession;
+
+  constructor(deps: GateDeps, options: LoginOptions) {
+    this.replica = deps.replica;
+    this.local = deps.local;
+    this.logins = new Logins(deps, options);
+    this.#session = deps.session;
+    this.#anonymous = deps.session.forCaller(anonymous);
+  }
+
+  /**
+   * Finds out who makes a request, and whether they may. Answers with the caller, whose name is
+   * empty while authentication is off, or with UNAUTHENTICATED, LOGIN_EXPIRED, PERMISSION_DENIED or
+   * the error of a read. Use it before each answer that shows data, such as
+   * `gate.admit({ client, token: headers.authorization }, [toRead(range)], answer)`.
+   */
+  admit(credentials: Credentials, need: Need, answer: (outcome: Outcome<Caller>) => void): void {
+    const pass = new Pass(this, credentials);
+    pass.admit(
+      () => need,
+      (error) => answer(error === null ? { ok: true, value: pass.caller } : { ok: false, error }),
+    );
+  }
+
+  /** The session for the writes of a caller. Do not keep it. */
+  sessionOf(caller: Caller): ServerSession {
+    if (caller === anonymous) return this.#anonymous;
+    const id = `${caller.passwordIndex} ${caller.name}`;
+    let session = this.#sessions.get(id);
+    if (session !== undefined) return session;
+    if (this.#sessions.size >= sessionsMax) {
+      for (const [other, { isIdle }] of this.#sessions) if (isIdle) this.#sessions.delete(other);
+    }
+    session = this.#session.forCaller(caller);
+    this.#sessions.set(id, session);
+    return session;
+  }
+
+  /** Fails all open writes. */
+  stop(): void {
+    for (const session of [this.#anonymous, ...this.#sessions.values()]) session.stop();
+  }
+}
+
+/** The access of one request. Its token is checked once, so a long call outlasts the token. */
+export class Pass {
+  readonly #gate: Gate;
+  readonly #client: Credentials['client'];
+  readonly #token: string | undefined;
+  #ofToken: Caller | null = null;
+
+  constructor(gate: Gate, { client, token }: Credentials) {
+    this.#gate = gate;
+    this.#client = client;
+    this.#token = token?.startsWith('Bearer ') ? token.slice('Bearer '.length) : token;
+  }
+
+  /** Who it is, as of the last check. A token comes before a certificate. */
+  get caller(): Caller {
+    const name = this.#client.certifiedName;
+    return this.#ofToken ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
+  }
+
+  /** Why the request is not allowed now; null: it is. @param need called if authentication is on */
+  denial(need: (caller: Caller) => Need): ErrorInfo | null {
+    const { auth } = this.#gate.replica;
+    const key = auth?.state.tokenKey ?? null;
+    if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;
+    if (this.#token !== undefined) {
+      this.#ofToken ??= this.#gate.logins.callerOf(this.#token, key);
+      if (this.#ofToken === null) return invalidToken;
+    }
+    const { caller } = this;
+    return auth.denial(caller, need(caller));
+  }
+
+  /** Whether the request may begin without a look at the newest state of the cluster. */
+  mayBegin(need: (caller: Caller) => Need): boolean {
+    const gate = this.#gate;
+    if (!gate.local.hasCaughtUp || this.denial(need) !== null) return false;
+    // Authentication is off here, but the client may know better.
+    const token = this.#ofToken === null ? this.#token : undefined;
+    return token === undefined || !gate.logins.isAhead(token);
+  }
+
+  /** Checks the request, perhaps within this call. It is denied only by the newest state of the
+   * cluster, because this server may not have applied a login or a permission yet. */
+  admit(need: (caller: Caller) => Need, answer: (error: ErrorInfo | null) => void): void {
+    if (this.mayBegin(need)) answer(null);
+    else this.#gate.local.catchUp((error) => answer(error ?? this.denial(need)));
+  }
+}

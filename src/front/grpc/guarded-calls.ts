@@ -1,0 +1,276 @@
+/**
+ * Puts a check of permissions around methods. An API lists what each of its methods needs. What is
+ * not listed needs root.
+ *
+ * Invariants: a method gets no request that its caller may not make. A call that only reads is
+ * checked again before it is answered, and a long one ends when its caller loses the permission.
+ * A call that writes is not: the machine checks each write, and its reply tells what happened.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
+import type { Call, ClientPath, MessageReceiver, Method, Service } from '../../grpc/methods.js';
+import type { Fields, MessageOf, MessageType } from '../../grpc/protobuf.js';
+import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
+import { type Gate, Pass } from '../base/gate.js';
+import type { ServerSession } from '../base/server-session.js';
+
+/** What a request needs. It may throw GrpcFailure. */
+type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Need;
+
+/**
+ * Who may call a method:
+ * - `anyone`: it needs no login.
+ * - `user`: any login, also while there is no leader. It must show no keys or records.
+ * - `itself`: the method catches up (`LocalState`), and asks `denialOf` for each part of the call.
+ * - a function: those who have what it returns for the request.
+ */
+export type Rule = 'anyone' | 'user' | 'itself' | NeedOf<never>;
+
+/** Makes a rule for requests of a type. */
+export function needs<F extends Fields>(_type: MessageType<F>, need: NeedOf<MessageOf<F>>): Rule {
+  return need;
+}
+
+/** How an API is protected. */
+export interface Guard {
+  readonly gate: Gate;
+  /** By the name of a method, without that of its service. */
+  readonly rules: Readonly<Record<string, Rule>>;
+  /** Translates an error for the clients of the API. */
+  readonly errorOf: (error: ErrorInfo) => GrpcError;
+}
+
+/** Protects all methods of services. */
+export function guarded(
+  guard: Guard,
+  services: Readonly<Record<string, Service>>,
+): Readonly<Record<string, Service>> {
+  const protect = (name: string, method: Method): Method => {
+    const rule = guard.rules[name] ?? needsRoot;
+    if (rule === 'anyone') return method;
+    if ('open' in method) {
+      return { ...method, open: (call) => new GuardedCall(guard, rule, call).open(method.open) };
+    }
+    const isLong = method.sendsMany === true;
+    const handle = (request: never, call: Call<never>): void =>
+      new GuardedCall(guard, rule, call).handle(request, method.handle, isLong);
+    return { ...method, handle };
+  };
+  return mapValues(services, (_, service) => mapValues(service, protect));
+}
+
+/** The session for the writes of a call. Do not keep it. */
+export function sessionOf<R>(call: Call<R>): ServerSession {
+  assert(call instanceof GuardedCall, 'only a method with a check of permissions writes');
+  return call.session();
+}
+
+/** Why the caller of a call may not do something now; null: they may. */
+export function denialOf<R>(call: Call<R>, need: Need): ErrorInfo | null {
+  assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
+  return call.pass.denial(() => need);
+}
+
+function needsRoot(): Need {
+  return 'root';
+}
+
+function mapValues<T>(all: Readonly<Record<string, T>>, map: (name: string, value: T) => T) {
+  return Object.fromEntries(Object.entries(all).map(([name, value]) => [name, map(name, value)]));
+}
+
+const nothing = (): void => undefined;
+
+/** A call as its method sees it. */
+class GuardedCall implements Call<never> {
+  readonly pass: Pass;
+  readonly #guard: Guard;
+  readonly #rule: Exclude<Rule, 'anyone'>;
+  readonly #call: Call<never>;
+  /** The last request that the method got. */
+  #request: never | undefined;
+  /** Whether the rule was checked for this request, and the method has got it. */
+  #isAdmitted = false;
+  #hasWritten = false;
+  /** Whether the method wants no more requests now. */
+  #isPaused = false;
+  /** Users and roles at the last check. */
+  #checked: AuthState | undefined;
+  /** Tells the method that the call has ended early. */
+  #left: () => void = nothing;
+  #stopChecks: () => void = nothing;
+
+  constructor(guard: Guard, rule: Exclude<Rule, 'anyone'>, call: Call<never>) {
+    this.pass = new Pass(guard.gate, call);
+    this.#guard = guard;
+    this.#rule = rule;
+    this.#call = call;
+  }
+
+  /** Serves a call with one request. */
+  handle(request: never, handle: (request: never, call: Call<never>) => void, isLong: boolean) {
+    if (isLong) this.#checkAtChanges();
+    this.#call.onCancelled(() => this.#cancelled());
+    this.#admit(request, () => handle(request, this));
+  }
+
+  /** Serves a call with many requests. */
+  open(open: (call: Call<never>) => MessageReceiver<never>): MessageReceiver<never> {
+    this.#checkAtChanges();
+    const receiver = open(this);
+    this.#left = () => receiver.cancelled();
+    let isWaiting = false;
+    let hasEnded = false;
+    return {
+      message: (request) => {
+        if (this.#hasWritten) return receiver.message(request);
+        let isPaused = false;
+        isWaiting = true;
+        this.#admit(request, () => {
+          isWaiting = false;
+          receiver.message(request);
+          if (hasEnded && !this.isOver) receiver.ended();
+          if (isPaused) this.#call.setPaused(this.#isPaused);
+        });
+        isPaused = isWaiting;
+        if (isPaused) this.#call.setPaused(true);
+      },
+      ended: () => {
+        hasEnded = true;
+        if (!isWaiting) receiver.ended();
+      },
+      cancelled: () => this.#cancelled(),
+    };
+  }
+
+  session(): ServerSession {
+    this.#hasWritten = true;
+    return this.#guard.gate.sessionOf(this.pass.caller);
+  }
+
+  get #auth(): AuthState | undefined {
+    return this.#guard.gate.replica.auth?.state;
+  }
+
+  readonly #need = (caller: Caller): Need => {
+    const rule = this.#rule;
+    if (typeof rule === 'string') return [];
+    return rule(this.#request as never, caller, this.#auth as AuthState);
+  };
+
+  /** Calls `serve` if the request is allowed, perhaps later. */
+  #admit(request: never, serve: () => void): void {
+    const { gate, errorOf } = this.#guard;
+    const rule = this.#rule;
+    const begin = (): void => {
+      this.#isAdmitted = rule !== 'itself';
+      this.#checked = this.#auth;
+      serve();
+    };
+    const decide = (error: ErrorInfo | null): void => {
+      if (this.isOver) return;
+      const denial = rule === 'itself' ? null : (error ?? this.pass.denial(this.#need));
+      if (denial === null) begin();
+      else this.#end(errorOf(denial));
+    };
+    this.#request = request;
+    this.#isAdmitted = false;
+    this.#orFail(() => {
+      const { pass } = this;
+      if (rule === 'user' ? pass.denial(this.#need) === null : pass.mayBegin(this.#need)) begin();
+      else gate.local.catchUp((error) => this.#orFail(() => decide(error)));
+    });
+  }
+
+  #orFail(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      if (!(error instanceof GrpcFailure)) throw error;
+      this.#end(error.error);
+    }
+  }
+
+  #checkAtChanges(): void {
+    this.#stopChecks = this.#guard.gate.replica.onAuthChanged(() => this.#mayAnswer());
+  }
+
+  /** Checks a call that reads again, and ends it if it is not allowed any more. */
+  #mayAnswer(): boolean {
+    if (!this.#isAdmitted || this.#hasWritten) return true;
+    this.#checked = this.#auth;
+    // The rule may be asked for the first time here, and may throw.
+    this.#orFail(() => {
+      const denial = this.pass.denial(this.#need);
+      if (denial !== null) this.#end(this.#guard.errorOf(denial));
+    });
+    return !this.isOver;
+  }
+
+  #end(error: GrpcError): void {
+    this.#call.fail(error);
+    this.#cancelled();
+  }
+
+  #cancelled(): void {
+    const left = this.#left;
+    this.#left = nothing;
+    this.#stopChecks();
+    left();
+  }
+
+  get client(): ClientPath {
+    return this.#call.client;
+  }
+
+  get token(): string | undefined {
+    return this.#call.token;
+  }
+
+  get isOver(): boolean {
+    return this.#call.isOver;
+  }
+
+  get queuedBytes(): number {
+    return this.#call.queuedBytes;
+  }
+
+  onDrained(then: () => void): void {
+    this.#call.onDrained(then);
+  }
+
+  onCancelled(then: () => void): void {
+    this.#left = then;
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#call.setPaused(isPaused);
+  }
+
+  send(message: never): void {
+    if (this.#checked === this.#auth || this.#mayAnswer()) this.#call.send(message);
+  }
+
+  addToReply(part: never): void {
+    this.#call.addToReply(part);
+  }
+
+  reply(message: never): void {
+    this.#stopChecks();
+    if (this.#mayAnswer()) this.#call.reply(message);
+  }
+
+  end(): void {
+    this.#stopChecks();
+    this.#call.end();
+  }
+
+  /** Errors show data too, such as whether a user exists. */
+  fail(error: GrpcError): void {
+    this.#stopChecks();
+    if (this.#mayAnswer()) this.#call.fail(error);
+  }
+}

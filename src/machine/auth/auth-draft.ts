@@ -1,0 +1,201 @@
+/**
+ * Users and roles while they are changed: a copy of an earlier state, which shares its memory. It
+ * has the rules of each change. Source: etcd's file `auth/store.go`.
+ *
+ * Invariant: while authentication is on, the user root exists and has the role root.
+ */
+
+import sortedBTree from 'sorted-btree';
+import { unreachable } from '../../base/assert.js';
+import type { Index } from '../../raft/types.js';
+import {
+  type AuthChange,
+  type AuthFault,
+  type AuthState,
+  type Permission,
+  root,
+  type User,
+} from '../commands/auth-commands.js';
+import { compareBytes } from '../commands/byte-order.js';
+import type { KeyRange } from '../commands/key-commands.js';
+
+type Tree<Value> = InstanceType<typeof sortedBTree.default<string, Value>>;
+
+type Change<Kind> = Extract<AuthChange, { readonly kind: Kind }>;
+
+/** Estimated bytes in V8 of a user, a role or a permission, without names and keys. */
+const entryCost = 300;
+
+/** See the head of the file. */
+export class AuthDraft implements AuthState {
+  tokenKey: Uint8Array | null;
+  revision: number;
+  readonly users: Tree<User>;
+  readonly roles: Tree<readonly Permission[]>;
+  /** Estimated memory. */
+  bytes: number;
+
+  /** @param from @default a state without users */
+  constructor(from?: AuthDraft) {
+    this.tokenKey = from?.tokenKey ?? null;
+    this.revision = from?.revision ?? 1;
+    this.users = from?.users.clone() ?? new sortedBTree.default();
+    this.roles = from?.roles.clone() ?? new sortedBTree.default();
+    this.bytes = from?.bytes ?? 0;
+  }
+
+  /** Sets a user, or deletes it. */
+  setUser(name: string, user: User | undefined): void {
+    this.bytes += userBytes(name, user) - userBytes(name, this.users.get(name));
+    if (user === undefined) this.users.delete(name);
+    else this.users.set(name, user);
+  }
+
+  /** Sets the permissions of a role, or deletes it. */
+  setRole(name: string, permissions: readonly Permission[] | undefined): void {
+    this.bytes += roleBytes(name, permissions) - roleBytes(name, this.roles.get(name));
+    if (permissions === undefined) this.roles.delete(name);
+    else this.roles.set(name, permissions);
+  }
+
+  /** Why authentication cannot be on; null: it can. */
+  get rootFault(): AuthFault | null {
+    const roles = this.users.get(root)?.roles;
+    if (roles === undefined) return 'noRootUser';
+    return roles.includes(root) ? null : 'noRootRole';
+  }
+
+  /** Makes a change. After a fault, the draft must be dropped. @param index of its log entry */
+  change(change: AuthChange, index: Index): AuthFault | null {
+    const isOn = this.tokenKey !== null;
+    const fault = this.#change(change, index);
+    if (!isOn) return fault;
+    // Also if the role was never added: root has it all the same.
+    const deletesRootRole = change.kind === 'deleteRole' && change.role === root;
+    return deletesRootRole || this.rootFault !== null ? 'rootIsNeeded' : fault;
+  }
+
+  #change(change: AuthChange, index: Index): AuthFault | null {
+    switch (change.kind) {
+      case 'enable':
+        this.tokenKey ??= new Uint8Array(change.tokenKey);
+        return this.rootFault;
+      case 'disable':
+        if (this.tokenKey === null) return null;
+        this.tokenKey = null;
+        return this.#changed();
+      case 'addUser':
+        if (change.user === '') return 'emptyUser';
+        if (this.users.has(change.user)) return 'userExists';
+        this.setUser(change.user, { hash: change.hash, passwordIndex: index, roles: [] });
+        return this.#changed();
+      case 'addRole':
+        if (change.role === '') return 'emptyRole';
+        if (this.roles.has(change.role)) return 'roleExists';
+        this.setRole(change.role, []);
+        return this.#changed();
+      case 'deleteRole':
+        return this.#deleteRole(change.role);
+      case 'grantPermission':
+        return this.#grant(change);
+      case 'revokePermission':
+        return this.#revoke(change);
+      default:
+        return this.#changeUser(change, index);
+    }
+  }
+
+  #changeUser(
+    change: Change<'deleteUser' | 'setPassword' | 'grantRole' | 'revokeRole'>,
+    index: Index,
+  ): AuthFault | null {
+    const user = this.users.get(change.user);
+    if (user === undefined) return 'userNotFound';
+    switch (change.kind) {
+      case 'deleteUser':
+        this.setUser(change.user, undefined);
+        break;
+      case 'setPassword': {
+        const hash = user.hash === null ? null : change.hash;
+        this.setUser(change.user, { ...user, hash, passwordIndex: index });
+        break;
+      }
+      case 'grantRole':
+        if (change.role !== root && !this.roles.has(change.role)) return 'roleNotFound';
+        if (user.roles.includes(change.role)) return null;
+        this.setUser(change.user, { ...user, roles: [...user.roles, change.role].sort() });
+        break;
+      case 'revokeRole':
+        if (!user.roles.includes(change.role)) return 'roleNotGranted';
+        this.setUser(change.user, without(user, change.role));
+        break;
+      default:
+        unreachable(change);
+    }
+    return this.#changed();
+  }
+
+  #deleteRole(role: string): AuthFault | null {
+    if (!this.roles.has(role)) return 'roleNotFound';
+    this.setRole(role, undefined);
+    for (const [name, user] of this.users.toArray()) {
+      if (user.roles.includes(role)) this.setUser(name, without(user, role));
+    }
+    return this.#changed();
+  }
+
+  #grant({ role, permission }: Change<'grantPermission'>): AuthFault | null {
+    const { key, end } = permission;
+    const isEmpty = end !== null && end.length > 0 && compareBytes(key, end) >= 0;
+    if (key.length === 0 || isEmpty) return 'invalidRange';
+    const all = this.roles.get(role);
+    if (all === undefined) return 'roleNotFound';
+    // As in etcd, only the first permission that begins at this key can be replaced.
+    const first = all.find((each) => compareBytes(each.key, key) === 0);
+    const own = copyOf(permission);
+    const changed =
+      first !== undefined && isSameRange(first, own)
+        ? all.with(all.indexOf(first), own)
+        : [...all, own].sort((a, b) => compareBytes(a.key, b.key));
+    this.setRole(role, changed);
+    return this.#changed();
+  }
+
+  #revoke({ role, range }: Change<'revokePermission'>): AuthFault | null {
+    const all = this.roles.get(role);
+    if (all === undefined) return 'roleNotFound';
+    const left = all.filter((each) => !isSameRange(each, range));
+    if (left.length === all.length) return 'permissionNotGranted';
+    this.setRole(role, left);
+    return this.#changed();
+  }
+
+  #changed(): null {
+    this.revision += 1;
+    return null;
+  }
+}
+
+/** A permission that is no view of a log entry or a snapshot. */
+export function copyOf({ access, key, end }: Permission): Permission {
+  return { access, key: new Uint8Array(key), end: end && new Uint8Array(end) };
+}
+
+function isSameRange(a: KeyRange, b: KeyRange): boolean {
+  const isSameEnd = a.end && b.end ? compareBytes(a.end, b.end) === 0 : a.end === b.end;
+  return isSameEnd && compareBytes(a.key, b.key) === 0;
+}
+
+function without(user: User, role: string): User {
+  return { ...user, roles: user.roles.filter((each) => each !== role) };
+}
+
+function userBytes(name: string, user: User | undefined): number {
+  return user?.roles.reduce((sum, role) => sum + role.length, entryCost + name.length) ?? 0;
+}
+
+function roleBytes(name: string, permissions: readonly Permission[] | undefined): number {
+  const add = (sum: number, { key, end }: Permission): number =>
+    sum + entryCost + key.length + (end?.length ?? 0);
+  return permissions?.reduce(add, entryCost + name.length) ?? 0;
+}

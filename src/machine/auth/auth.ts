@@ -1,0 +1,185 @@
+/**
+ * The users and roles of a machine, and the check of permissions. The machine checks commands with
+ * it, and front ends check reads. Source: etcd's file `auth/range_perm_cache.go`;
+ * docs/adr/0075-sessions-belong-to-users.md.
+ *
+ * Invariant: a range is allowed only if each possible key in it is in a permission of the user.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import { leasesMax } from '../../base/limits.js';
+import {
+  type AuthBook,
+  type AuthState,
+  type Caller,
+  type ChangeAuth,
+  type KeyAccess,
+  type Need,
+  type Permission,
+  root,
+  type User,
+} from '../commands/auth-commands.js';
+import type { ApplyMeta, Reply } from '../commands/commands.js';
+import { isWithin, type KeySpan, spanOf } from '../keys/key-span.js';
+import type { LeaseBook } from '../leases/leases.js';
+import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
+import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import { AuthDraft, copyOf } from './auth-draft.js';
+
+const noLogin: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message: 'authentication is on: log in, or use a client certificate',
+};
+
+const oldLogin: ErrorInfo = {
+  code: 'LOGIN_EXPIRED',
+  message: 'the password has changed, or the user was deleted: log in again',
+};
+
+const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the role root' };
+
+const notPermitted: ErrorInfo = {
+  code: 'PERMISSION_DENIED',
+  message: 'no role of this user has a permission for these keys',
+};
+
+/** The keys that a user may read and write: sorted spans that do not touch each other. */
+type Rights = Readonly<Record<KeyAccess['access'], readonly KeySpan[]>>;
+
+const noRights: Rights = { read: [], write: [] };
+
+/** See the head of the file. */
+export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
+  readonly #leases: LeaseBook;
+  #state = new AuthDraft();
+  /** Those of the users who were checked since the last change. */
+  readonly #rights = new Map<User, Rights>();
+
+  constructor(leases: LeaseBook) {
+    this.#leases = leases;
+  }
+
+  get state(): AuthState {
+    return this.#state;
+  }
+
+  get weight(): Weight {
+    return { heap: this.#state.bytes, total: this.#state.bytes };
+  }
+
+  apply({ index, term }: ApplyMeta, { change }: ChangeAuth): Reply {
+    const draft = new AuthDraft(this.#state);
+    const fault = draft.change(change, index);
+    if (fault === null) {
+      this.#state = draft;
+      this.#rights.clear();
+    }
+    return { kind: 'authChanged', fault, index, term };
+  }
+
+  denial({ name, passwordIndex }: Caller, need: Need): ErrorInfo | null {
+    const { tokenKey, users } = this.#state;
+    if (tokenKey === null) return null;
+    if (name === '') return noLogin;
+    const user = users.get(name);
+    if (passwordIndex !== 0 && passwordIndex !== user?.passwordIndex) return oldLogin;
+    if (user?.roles.includes(root)) return null;
+    if (need === 'root') return notRoot;
+    // A certificate may name a user who does not exist.
+    const rights = user === undefined ? noRights : this.#rightsOf(user);
+    return need.every((each) => this.#allows(rights[each.access], each)) ? null : notPermitted;
+  }
+
+  #allows(spans: readonly KeySpan[], wanted: KeyAccess): boolean {
+    if ('range' in wanted) {
+      const { from, end } = spanOf(wanted.range);
+      const span = spanWith(spans, from);
+      return span !== null && (span.end === null || (end !== null && end <= span.end));
+    }
+    const leases = wanted.lease === 'all' ? this.#leases.list(0, leasesMax) : [wanted.lease];
+    for (const lease of leases) {
+      for (const key of this.#leases.state(lease)?.keys ?? []) {
+        if (spanWith(spans, key) === null) return false;
+      }
+    }
+    return true;
+  }
+
+  #rightsOf(user: User): Rights {
+    let rights = this.#rights.get(user);
+    if (rights === undefined) {
+      const all = user.roles.flatMap((role) => this.#state.roles.get(role) ?? []);
+      rights = {
+        read: joined(all.filter(({ access }) => access !== 'write')),
+        write: joined(all.filter(({ access }) => access !== 'read')),
+      };
+      this.#rights.set(user, rights);
+    }
+    return rights;
+  }
+
+  freeze(): FrozenPart {
+    return { rows: rowsOf(this.#state) };
+  }
+
+  restore(row: AuthRow): void {
+    const state = this.#state;
+    const [lastRole = '', lastUser = ''] = [state.roles.maxKey(), state.users.maxKey()];
+    const [permissions, user] = [state.roles.get(lastRole), state.users.get(lastUser)];
+    if (row.kind === 'auth' && state.revision === 1 && row.revision > 1) {
+      state.revision = row.revision;
+      state.tokenKey = row.tokenKey && new Uint8Array(row.tokenKey);
+    } else if (state.revision === 1) throw new StateRowError('users without their revision');
+    else if (row.kind === 'role' && row.name > lastRole) state.setRole(row.name, []);
+    else if (row.kind === 'permission' && permissions !== undefined) {
+      state.setRole(lastRole, [...permissions, copyOf(row)]);
+    } else if (row.kind === 'user' && row.name > lastUser && row.passwordIndex > 0) {
+      state.setUser(row.name, { hash: row.hash, passwordIndex: row.passwordIndex, roles: [] });
+    } else if (row.kind === 'userRole' && user && row.name > (user.roles.at(-1) ?? '')) {
+      state.setUser(lastUser, { ...user, roles: [...user.roles, row.name] });
+    } else throw new StateRowError(`a row of kind ${row.kind} out of order`);
+  }
+
+  restored(): void {
+    if (this.#state.tokenKey !== null && this.#state.rootFault !== null) {
+      throw new StateRowError('authentication is on without the user root and its role');
+    }
+  }
+}
+
+/** Joins permissions that overlap or touch. */
+function joined(permissions: readonly Permission[]): readonly KeySpan[] {
+  const sorted = permissions.map(spanOf).sort((a, b) => (a.from < b.from ? -1 : 1));
+  const spans: KeySpan[] = [];
+  for (const { from, end } of sorted) {
+    const last = spans.at(-1);
+    if (last?.end === null) break;
+    if (last === undefined || from > last.end) spans.push({ from, end });
+    else if (end === null || end > last.end) spans[spans.length - 1] = { from: last.from, end };
+  }
+  return spans;
+}
+
+/** The span that contains a key; null: none. */
+function spanWith(spans: readonly KeySpan[], key: KeySpan['from']): KeySpan | null {
+  for (let low = 0, high = spans.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    const span = spans[middle] as KeySpan;
+    if (isWithin(key, span)) return span;
+    if (key < span.from) high = middle;
+    else low = middle + 1;
+  }
+  return null;
+}
+
+function* rowsOf({ revision, tokenKey, roles, users }: AuthState): Generator<AuthRow> {
+  if (revision > 1) yield { kind: 'auth', revision, tokenKey };
+  for (const [name, permissions] of roles.entries()) {
+    yield { kind: 'role', name };
+    for (const permission of permissions) yield { kind: 'permission', ...permission };
+  }
+  for (const [name, { hash, passwordIndex, roles: granted }] of users.entries()) {
+    yield { kind: 'user', name, hash, passwordIndex };
+    for (const role of granted) yield { kind: 'userRole', name: role };
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Users, roles and permissions, as plain data: the commands that change them, and what other
+ * commands need. One set of users counts for all protocols. They behave as in etcd. Source: its
+ * files `auth/store.go` and `apply/apply_auth.go`.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { Index, Term } from '../../raft/types.js';
+import type { KeyRange } from './key-commands.js';
+import type { SessionTag } from './session-tag.js';
+
+/** The name of the administrator, and of the role that may do everything. */
+export const root = 'root';
+
+/** Longest name of a user or a role, UTF-8 bytes. */
+export const authNameBytesMax = 1024;
+
+/** Longest first key and end of a permission, bytes. Both must fit into one row of a snapshot. */
+export const permissionKeyBytesMax = 8192;
+
+/** Whether a text is a password hash of bcrypt. */
+export function isPasswordHash(text: string): boolean {
+  return /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/.test(text);
+}
+
+/** Who makes a request. */
+export interface Caller {
+  /** Empty: nobody has logged in. */
+  readonly name: string;
+  /** `User.passwordIndex` at the login. 0: a certificate has proved the name. */
+  readonly passwordIndex: Index;
+}
+
+/** A caller who has not logged in. */
+export const anonymous: Caller = { name: '', passwordIndex: 0 };
+
+/** What a role may do with a range of keys. */
+export interface Permission extends KeyRange {
+  readonly access: 'read' | 'write' | 'readWrite';
+}
+
+/** A user. */
+export interface User {
+  /** The bcrypt hash of the password. Empty: none fits. Null: the user can never have one. */
+  readonly hash: string | null;
+  /** The log entry that set the password; 1 if it was imported. Older logins are not valid. */
+  readonly passwordIndex: Index;
+  /** Sorted. */
+  readonly roles: readonly string[];
+}
+
+/** A map that is sorted by name. */
+interface ByName<Value> {
+  readonly size: number;
+  get(name: string): Value | undefined;
+  keys(): Iterable<string>;
+  entries(): Iterable<[string, Value]>;
+}
+
+/** Users and roles at one moment. It never changes: each change creates a new one. */
+export interface AuthState {
+  /** The key that signs tokens; null: authentication is off. */
+  readonly tokenKey: Uint8Array | null;
+  /** Counts changes as etcd does: from 1, and without those that turn authentication on. */
+  readonly revision: number;
+  readonly users: ByName<User>;
+  /** The permissions of each role, sorted by their first key. */
+  readonly roles: ByName<readonly Permission[]>;
+}
+
+/** Access to a range of keys, to the keys of a lease, or to the keys of all leases. */
+export type KeyAccess = { readonly access: 'read' | 'write' } & (
+  | { readonly range: KeyRange }
+  | { readonly lease: LeaseId | 'all' }
+);
+
+/** What a request needs: the role root, or a login and each access of a list. */
+export type Need = 'root' | readonly KeyAccess[];
+
+/** The read-only part of users and roles. */
+export interface AuthBook {
+  readonly state: AuthState;
+  /** Why a caller may not do something: UNAUTHENTICATED, LOGIN_EXPIRED or PERMISSION_DENIED. Null:
+   * the caller may, or authentication is off. */
+  denial(caller: Caller, need: Need): ErrorInfo | null;
+}
+
+/** A change of users or roles. */
+export type AuthChange =
+  /** No effect if it is on already. */
+  | { readonly kind: 'enable'; readonly tokenKey: Uint8Array }
+  | { readonly kind: 'disable' }
+  | { readonly kind: 'addUser'; readonly user: string; readonly hash: string | null }
+  | { readonly kind: 'deleteUser'; readonly user: string }
+  | { readonly kind: 'setPassword'; readonly user: string; readonly hash: string }
+  | { readonly kind: 'grantRole'; readonly user: string; readonly role: string }
+  | { readonly kind: 'revokeRole'; readonly user: string; readonly role: string }
+  | { readonly kind: 'addRole'; readonly role: string }
+  | { readonly kind: 'deleteRole'; readonly role: string }
+  | { readonly kind: 'grantPermission'; readonly role: string; readonly permission: Permission }
+  | { readonly kind: 'revokePermission'; readonly role: string; readonly range: KeyRange };
+
+/** Changes users or roles. Reply: `authChanged`. */
+export interface ChangeAuth {
+  readonly op: 'changeAuth';
+  readonly tag: SessionTag | null;
+  readonly change: AuthChange;
+}
+
+/** Why a change was not made. The order is part of the format. */
+export const authFaults = [
+  'noRootUser',
+  'noRootRole',
+  'rootIsNeeded',
+  'emptyUser',
+  'userExists',
+  'userNotFound',
+  'emptyRole',
+  'roleExists',
+  'roleNotFound',
+  'roleNotGranted',
+  'invalidRange',
+  'permissionNotGranted',
+] as const;
+
+/** One of `authFaults`. */
+export type AuthFault = (typeof authFaults)[number];
+
+/** The reply to `ChangeAuth`. */
+export interface AuthReply {
+  readonly kind: 'authChanged';
+  /** Null: the change was made. */
+  readonly fault: AuthFault | null;
+  readonly index: Index;
+  readonly term: Term;
+}
+
+/** The need to read a range. */
+export function toRead(range: KeyRange): KeyAccess {
+  return { access: 'read', range };
+}
+
+/** The need to write a range. */
+export function toWrite(range: KeyRange): KeyAccess {
+  return { access: 'write', range };
+}
+
+/** The need to renew or revoke a lease, or to attach a key to it. */
+export function toUseLease(lease: LeaseId): KeyAccess {
+  return { access: 'write', lease };
+}

@@ -1,0 +1,53 @@
+/**
+ * Runs bcrypt in a worker thread, one hash at a time. A hash takes a tenth of a second on purpose,
+ * and would delay heartbeats in the main thread. The thread exists only while it is needed.
+ */
+
+import { Worker } from 'node:worker_threads';
+import { bcryptSource } from './bcrypt-source.js';
+
+/** A thread without work ends after this time, milliseconds. */
+const idleMillis = 10_000;
+
+const serve = `
+  const { parentPort } = require('node:worker_threads');
+  parentPort.on('message', ([password, salt]) => {
+    parentPort.postMessage(module.exports.hashSync(password, salt));
+  });`;
+
+/** See the head of the file. */
+export class BcryptThread {
+  #worker: Worker | null = null;
+  #idle: NodeJS.Timeout | undefined;
+  #answer: (result: string | Error) => void = () => undefined;
+
+  /**
+   * Hashes a password. Call it again only after its answer.
+   * @param salt an earlier hash, to use its salt and cost; or the cost for a new salt
+   */
+  hash(password: string, salt: string | number, answer: (result: string | Error) => void): void {
+    clearTimeout(this.#idle);
+    this.#answer = answer;
+    this.#worker ??= this.#start();
+    this.#worker.ref();
+    this.#worker.postMessage([password, salt]);
+  }
+
+  #start(): Worker {
+    // Options of this process, such as loaders and profilers, are not meant for the thread.
+    const worker = new Worker(bcryptSource() + serve, { eval: true, execArgv: [] });
+    worker.on('message', (hash: string) => {
+      worker.unref();
+      this.#idle = setTimeout(() => {
+        this.#worker = null;
+        void worker.terminate();
+      }, idleMillis).unref();
+      this.#answer(hash);
+    });
+    worker.on('error', (error) => {
+      this.#worker = null;
+      this.#answer(error);
+    });
+    return worker;
+  }
+}

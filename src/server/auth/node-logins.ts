@@ -1,0 +1,59 @@
+/**
+ * The cryptography of logins, with Node: passwords by bcrypt, and tokens as JSON Web Tokens with
+ * HMAC-SHA-256. Only our own header is accepted, so a client cannot choose the algorithm. Source:
+ * RFC 7519.
+ */
+
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { Claims, LoginOptions } from '../../front/base/logins.js';
+import type { ServerConfig } from '../config.js';
+import { BcryptThread } from './bcrypt-thread.js';
+import { Passwords, type PasswordsDeps } from './passwords.js';
+
+const header = encoded({ alg: 'HS256', typ: 'JWT' });
+
+/** Makes a random key for tokens. */
+export function newTokenKey(): Uint8Array {
+  return randomBytes(32);
+}
+
+/** See the head of the file. */
+export function nodeLogins(
+  { tokenTtl, bcryptCost }: Pick<ServerConfig, 'tokenTtl' | 'bcryptCost'>,
+  { clock, log }: Omit<PasswordsDeps, 'thread'>,
+): LoginOptions {
+  const passwords = new Passwords({ clock, log, thread: new BcryptThread() });
+  return {
+    tokenTtlMillis: tokenTtl,
+    newKey: newTokenKey,
+    sign: (claims, key) => signed(encoded(claims), key),
+    read,
+    hash: (password, answer) => passwords.hash(password, bcryptCost, answer),
+    verify: (attempt, hash, answer) => passwords.verify(attempt, hash, answer),
+  };
+}
+
+function encoded(value: object): string {
+  return Buffer.from(JSON.stringify(value)).toString('base64url');
+}
+
+function signed(payload: string, key: Uint8Array): string {
+  const text = `${header}.${payload}`;
+  return `${text}.${createHmac('sha256', key).update(text).digest('base64url')}`;
+}
+
+function read(token: string, key: Uint8Array | null): Claims | null {
+  const [, payload] = token.split('.', 2);
+  if (payload === undefined) return null;
+  if (key !== null) {
+    const [given, right] = [Buffer.from(token), Buffer.from(signed(payload, key))];
+    if (given.length !== right.length || !timingSafeEqual(given, right)) return null;
+  }
+  try {
+    const { username, iss, exp, index } = JSON.parse(Buffer.from(payload, 'base64url').toString());
+    const types = [username, iss, exp, index].map((claim) => typeof claim).join();
+    return types === 'string,string,number,number' ? { username, iss, exp, index } : null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * Hashes and checks passwords, and keeps an attacker from guessing them or keeping others out.
+ * Hosts take turns in a queue of limited length. A host with too many wrong passwords is refused
+ * without a check. So is a host that has given a wrong password for a user whom many are guessing
+ * at. The user can still log in from other hosts.
+ *
+ * A password that was right before needs no hash again. So thousands of clients can log in quickly
+ * after a server has failed. That is looked up only in its turn, or it would allow fast guesses.
+ */
+
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Rate } from '../../base/token-bucket.js';
+import type { Attempt } from '../../front/base/logins.js';
+import type { Outcome } from '../../replica/api.js';
+import { FairQueue } from '../../transport/clients/fair-queue.js';
+import type { BcryptThread } from './bcrypt-thread.js';
+
+/** Most passwords that wait. */
+const waitingMax = 1024;
+
+/** Most entries in each table. The oldest is dropped first. */
+const entriesMax = 10_000;
+
+/** bcrypt uses only 72 bytes. Longer passwords are cut to this many characters at once. */
+const passwordCharsMax = 73;
+
+/** Wrong passwords that are checked: of a host, and for a user. One host can keep the thread busy
+ * for a fifth of the time. */
+const hostRate: Rate = { burst: 30, perSecond: 2 };
+const userRate: Rate = { burst: 10, perSecond: 1 };
+
+/** A host is suspected for a minute after its last wrong password for a user. */
+const suspectMillis = 60_000;
+
+const busy: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'too many passwords wait for their check: try again shortly',
+};
+
+const tooManyFailures: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'too many wrong passwords: try again in a few seconds',
+};
+
+export interface PasswordsDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly thread: Pick<BcryptThread, 'hash'>;
+}
+
+interface Job {
+  readonly run: () => void;
+  readonly refuse: (error: ErrorInfo) => void;
+}
+
+/** See the head of the file. */
+export class Passwords {
+  readonly #deps: PasswordsDeps;
+  readonly #queue = new FairQueue<Job>(waitingMax);
+  #isHashing = false;
+  /** Times until which hosts, users and pairs of them have failures, monotonic milliseconds. */
+  readonly #failedUntil = new Map<string, number>();
+  /** Digests of right passwords, by their hashes. The key exists only in this process. */
+  readonly #right = new Map<string, Buffer>();
+  readonly #key = randomBytes(32);
+
+  constructor(deps: PasswordsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Hashes a new password. */
+  hash(password: string, cost: number, answer: (outcome: Outcome<string>) => void): void {
+    const refuse = (error: ErrorInfo): void => answer({ ok: false, error });
+    this.#add('', { refuse, run: () => this.#hash(password, cost, answer) });
+  }
+
+  /** See `LoginOptions.verify`. */
+  verify(attempt: Attempt, hash: string, answer: (outcome: Outcome<boolean>) => void): void {
+    const password = attempt.password.slice(0, passwordCharsMax);
+    const host = `host ${attempt.host}`;
+    // Names that do not exist count as one user, so that they cannot fill the table.
+    const user = `user ${hash === '' ? '' : attempt.name}`;
+    const refuse = (error: ErrorInfo): void => answer({ ok: false, error });
+    const checked = (isRight: boolean): void => {
+      if (!isRight) this.#failed(host, user);
+      answer({ ok: true, value: isRight });
+    };
+    const run = (): void => {
+      if (this.#isBlocked(host, user)) return refuse(tooManyFailures);
+      if (hash === '') return checked(false);
+      const digest = createHmac('sha256', this.#key).update(password).digest();
+      const right = this.#right.get(hash);
+      if (right !== undefined && timingSafeEqual(right, digest)) return checked(true);
+      this.#hash(password, hash, (outcome) => {
+        if (!outcome.ok) return answer(outcome);
+        const isRight = timingSafeEqual(Buffer.from(outcome.value), Buffer.from(hash));
+        if (isRight) remember(this.#right, hash, digest);
+        checked(isRight);
+      });
+    };
+    this.#add(host, { refuse, run });
+  }
+
+  #add(host: string, job: Job): void {
+    this.#queue.add(host, job)?.refuse(busy);
+    this.#work();
+  }
+
+  #work(): void {
+    while (!this.#isHashing && this.#queue.size > 0) this.#queue.next()?.run();
+  }
+
+  #hash(password: string, salt: string | number, answer: (outcome: Outcome<string>) => void) {
+    this.#isHashing = true;
+    this.#deps.thread.hash(password, salt, (result) => {
+      this.#isHashing = false;
+      if (typeof result === 'string') answer({ ok: true, value: result });
+      else {
+        this.#deps.log.error({ error: result.message }, 'a password could not be hashed');
+        answer({ ok: false, error: busy });
+      }
+      this.#work();
+    });
+  }
+
+  #isBlocked(host: string, user: string): boolean {
+    const now = this.#deps.clock.monotonicMillis();
+    const millisLeft = (name: string): number => (this.#failedUntil.get(name) ?? now) - now;
+    const isOver = (name: string, { burst, perSecond }: Rate): boolean =>
+      (millisLeft(name) * perSecond) / 1000 > burst - 1;
+    return isOver(host, hostRate) || (isOver(user, userRate) && millisLeft(`${host} ${user}`) > 0);
+  }
+
+  #failed(host: string, user: string): void {
+    const now = this.#deps.clock.monotonicMillis();
+    const count = (name: string, { perSecond }: Rate): void => {
+      const from = Math.max(now, this.#failedUntil.get(name) ?? now);
+      remember(this.#failedUntil, name, from + 1000 / perSecond);
+    };
+    count(host, hostRate);
+    count(user, userRate);
+    const pair = `${host} ${user}`;
+    if ((this.#failedUntil.get(pair) ?? now) <= now) {
+      this.#deps.log.warn({ attempt: pair }, 'a login has failed');
+    }
+    remember(this.#failedUntil, pair, now + suspectMillis);
+  }
+}
+
+function remember<T>(table: Map<string, T>, name: string, value: T): void {
+  table.delete(name);
+  table.set(name, value);
+  if (table.size > entriesMax) table.delete(table.keys().next().value ?? '');
+}

@@ -1,0 +1,229 @@
+/**
+ * Nobody gets around users and roles: not by another method or protocol, an open call, or an old
+ * token.
+ */
+
+import { once } from 'node:events';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { silentLog } from '../../src/base/log.js';
+import { connect } from '../../src/client/connect.js';
+import * as messages from '../../src/front/etcd/etcd-messages.js';
+import { bytes as bytesField, MessageType } from '../../src/grpc/protobuf.js';
+import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import { definitions, failureText, GrpcClient } from '../front/grpc-client.js';
+import { withFolder } from '../server/with-folder.js';
+import { AuthClient, bytes, methods } from './auth-client.js';
+
+/** Runs a test with a server that has the users root and ann, before authentication is on. */
+function withServer(
+  options: ServerOptions,
+  run: (root: AuthClient, address: string) => Promise<void>,
+): Promise<void> {
+  return withFolder(async (data) => {
+    const own = { listen: '127.0.0.1:0', data, mdns: false, bcryptCost: 4 };
+    await using server = await createServer({ ...own, ...options });
+    const [address = ''] = server.addresses;
+    using root = new AuthClient(address);
+    await run(root, address);
+  });
+}
+
+/** All methods of etcd 3.6 but Watch and Authenticate: those for any user, and the others. */
+const etcdMethods = {
+  'etcdserverpb.KV': ['', 'Range Put DeleteRange Compact'],
+  'etcdserverpb.Lease': ['LeaseGrant LeaseRevoke LeaseKeepAlive LeaseTimeToLive LeaseLeases', ''],
+  'etcdserverpb.Cluster': ['MemberList', 'MemberAdd MemberRemove MemberUpdate MemberPromote'],
+  'etcdserverpb.Maintenance': [
+    'Alarm Status',
+    'Defragment Hash HashKV Snapshot MoveLeader Downgrade',
+  ],
+  'etcdserverpb.Auth': [
+    '',
+    'AuthEnable AuthDisable AuthStatus UserAdd UserGet UserList UserDelete UserChangePassword ' +
+      'UserGrantRole UserRevokeRole RoleAdd RoleGet RoleList RoleDelete RoleGrantPermission ' +
+      'RoleRevokePermission',
+  ],
+  'v3lockpb.Lock': ['', 'Lock Unlock'],
+  'v3electionpb.Election': ['', 'Campaign Proclaim Leader Observe Resign'],
+};
+
+/** Requests of these methods begin with a number. */
+const withNumber = /^(?:Compact|Lease|Member[LRUP]|Alarm|HashKV|Move|Down|Grant|Keep|RevokeL)/;
+
+/** Calls a method with a key or a name that is not ann's, if it has one. @returns its status */
+async function statusOf(client: AuthClient, service: string, method: string): Promise<number> {
+  // A leader's key is field 2 of field 1.
+  const other = /Proclaim|Resign/.test(method) ? Uint8Array.of(0x12, 1, 0x78) : bytes('x');
+  const types = [new MessageType({ first: bytesField(1) }), messages.Empty] as const;
+  const at = service.lastIndexOf('.');
+  const request = withNumber.test(method) ? {} : { first: other };
+  const name = `${service.slice(at + 1)}/${method}`;
+  return (await client.call(name, types, request, service.slice(0, at))).code;
+}
+
+test('every method needs a login, and most need a permission', () =>
+  withServer({}, async (root, address) => {
+    await root.enable('ann');
+    using ann = await new AuthClient(address).logIn('ann');
+    using nobody = new AuthClient(address);
+    using forger = new AuthClient(address);
+    forger.token = [...(root.token?.split('.', 2) ?? []), ann.token?.split('.')[2]].join('.');
+    const own = Object.keys(definitions['quorate.v1.Quorate'] ?? {});
+    const ownForUsers = ['GrantLease', 'KeepAlive', 'RevokeLease', 'Status', 'Members'];
+    const ownOthers = own.filter((name) => ![...ownForUsers, 'Authenticate'].includes(name));
+    const all = {
+      ...etcdMethods,
+      'quorate.v1.Quorate': [ownForUsers.join(' '), ownOthers.join(' ')],
+    };
+    for (const [service, lists] of Object.entries(all)) {
+      for (const [at, list] of lists.entries()) {
+        for (const method of list.split(' ').filter(Boolean)) {
+          const codes = await Promise.all(
+            [nobody, forger, ann].map((as) => statusOf(as, service, method)),
+          );
+          // A method that does not exist gives nothing away.
+          if (codes.every((code) => code === 12)) continue;
+          const wanted = [service.startsWith('quorate') ? 16 : 3, 16, at === 1];
+          assert.equal([codes[0], codes[1], codes[2] === 7], wanted, `${service}/${method}`);
+        }
+      }
+    }
+    await root.must('Auth/UserList');
+  }));
+
+test('a watch ends when its permission is revoked, and gets no later change', () =>
+  withServer({}, async (root, address) => {
+    const watch = async (client: AuthClient, ...keys: string[]) => {
+      const call = client.open('Watch/Watch', methods['Watch/Watch']);
+      for (const key of keys) call.send({ create_request: { key: bytes(key) } });
+      return async (): Promise<string> => {
+        const { watch_id, created, cancel_reason, events = [] } = (await call.next()) ?? {};
+        const reason = cancel_reason?.replace(/.*etcdserver: /, '');
+        return `${watch_id} ${reason || (created ? 'created' : `${events.length} events`)}`;
+      };
+    };
+    using early = new AuthClient(address);
+    const before = await watch(early, 'ann/a');
+    assert.is(await before(), '0 created');
+    await root.enable('ann', 'bob');
+    assert.is(await before(), '0 user name is empty');
+    await root.must('Auth/UserGrantRole', { user: 'ann', role: 'bob' });
+    using ann = await new AuthClient(address).logIn('ann');
+    const next = await watch(ann, 'bob/a', 'root/a', 'ann/a');
+    const created = [await next(), await next(), await next()];
+    assert.equal(created, ['0 created', '-1 permission denied', '1 created']);
+    await root.must('Auth/UserRevokeRole', { name: 'ann', role: 'bob' });
+    for (const key of ['bob/a', 'ann/a']) await root.must('KV/Put', { key: bytes(key) });
+    assert.equal([await next(), await next()], ['0 permission denied', '1 1 events']);
+    await root.must('Auth/UserChangePassword', { name: 'ann', password: 'new' });
+    assert.is(await next(), '1 invalid auth token');
+  }));
+
+test("Quorate's own service has the same users, and its long calls end too", () =>
+  withServer({}, async (root, address) => {
+    await root.enable('ann');
+    const client = new GrpcClient(address);
+    try {
+      const wrong = await client.failure('Authenticate', { name: 'ann', password: 'x' });
+      assert.is(wrong, 'UNAUTHENTICATED UNAUTHENTICATED');
+      const { token } = await client.call('Authenticate', { name: 'ann', password: "ann's" });
+      client.metadata.set('authorization', `Bearer ${token}`);
+      const key = Buffer.from('ann/a');
+      await client.call('Put', { key, value: key });
+      assert.is((await client.call('Get', { key })).keys.length, 1);
+      // Only the machine checks a fence.
+      const fence = { key: Buffer.from('root/a'), token: 1 };
+      assert.match(await client.failure('Put', { key, fence }), /^PERMISSION_DENIED/);
+      const watch = client.listen('Watch', { key });
+      await once(watch, 'data');
+      const ended = once(watch, 'error');
+      await root.must('Auth/RoleDelete', { role: 'ann' });
+      assert.match(failureText((await ended)[0]), /^PERMISSION_DENIED/);
+    } finally {
+      client.close();
+    }
+  }));
+
+test('JSON takes the token from the header Authorization', () =>
+  withServer({}, async (root, address) => {
+    await root.enable('ann');
+    const post = async (path: string, body: object, authorization?: string) => {
+      const headers = authorization === undefined ? {} : { authorization };
+      const init = { method: 'POST', headers, body: JSON.stringify(body) };
+      const response = await fetch(`http://${address}${path}?text`, init);
+      return { status: response.status, body: (await response.json()) as Record<string, string> };
+    };
+    const { body } = await post('/v3/auth/authenticate', { name: 'ann', password: "ann's" });
+    const statuses: number[] = [];
+    for (const path of ['/v3/kv/put', '/v1/get']) {
+      for (const token of [undefined, 'x', body['token']]) {
+        statuses.push((await post(path, { key: 'ann/a' }, token)).status);
+      }
+      statuses.push((await post(path, { key: 'root/a' }, body['token'])).status);
+    }
+    assert.equal(statuses, [400, 401, 200, 403, 401, 401, 200, 403]);
+    const renewal = await post('/v3/lease/keepalive', { ID: '1' }, body['token']);
+    assert.equal(Object.keys(renewal.body), ['result']);
+  }));
+
+test('a token ends with its password, its user, or when authentication is turned off', () =>
+  withServer({}, async (root, address) => {
+    await root.enable('ann');
+    const changes: readonly (() => Promise<unknown>)[] = [
+      () => root.must('Auth/UserChangePassword', { name: 'ann', password: "ann's" }),
+      async () => {
+        await root.must('Auth/UserDelete', { name: 'ann' });
+        await root.must('Auth/UserAdd', { name: 'ann', password: "ann's" });
+      },
+      async () => {
+        await root.must('Auth/AuthDisable');
+        await root.must('Auth/AuthEnable');
+      },
+    ];
+    for (const change of changes) {
+      using used = await new AuthClient(address).logIn('ann');
+      await used.must('Lease/LeaseGrant', { TTL: 60 });
+      // The server has never seen this one.
+      using unused = await new AuthClient(address).logIn('ann');
+      await change();
+      for (const client of [used, unused]) {
+        assert.is(await client.outcome('Lease/LeaseLeases'), 'invalid auth token');
+      }
+    }
+  }));
+
+test('without a secret, the library only gets the status, and the log warns', async () => {
+  const warnings: string[] = [];
+  const log = { ...silentLog, warn: (_: object, line: string) => warnings.push(line) };
+  await withServer({ log }, async (root, address) => {
+    await using library = await connect({ targets: [address] });
+    await library.put('a', '1');
+    const watched = (async () => {
+      for await (const _ of library.watch({ key: 'a', revision: 3 })) return 'a change';
+      return 'the end';
+    })().catch((error) => error.code);
+    await root.enable();
+    await root.must('KV/Put', { key: bytes('a') });
+    assert.is(await watched, 'PERMISSION_DENIED');
+    await using later = await connect({ targets: [address] });
+    for (const client of [library, later]) {
+      for (const call of [() => client.get('a'), () => client.put('a', '2')]) {
+        assert.is(await call().then(String, (error) => error.code), 'PERMISSION_DENIED');
+      }
+      assert.is((await client.status()).members.length, 1);
+    }
+  });
+  assert.is(warnings.filter((line) => /anyone .* can join as a server/.test(line)).length, 1);
+});
+
+test('with the secret, the library is root', async () => {
+  const secret = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;
+  await withServer({ secret }, async (root, address) => {
+    await root.enable();
+    await using library = await connect({ targets: [address], secret });
+    assert.is((await library.put('a', '1')).revision, 2);
+  });
+});
+
+test.run();

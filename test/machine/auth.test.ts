@@ -1,0 +1,182 @@
+/**
+ * Users and roles in the machine: which keys a user may use, and that a command needs the
+ * permissions at its place in the log. test/etcd/auth-reference.test.ts compares the rest with etcd.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../src/base/rng.js';
+import {
+  type AuthChange,
+  anonymous,
+  type Caller,
+  type Permission,
+} from '../../src/machine/commands/auth-commands.js';
+import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { Command } from '../../src/machine/commands/commands.js';
+import type { KeyRange } from '../../src/machine/commands/key-commands.js';
+import { isWithin, spanOf } from '../../src/machine/keys/key-span.js';
+import type { Machine } from '../../src/machine/machine.js';
+import { MachineRestoring } from '../../src/machine/restoring.js';
+import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
+import { Bench, outcome, text } from './fixtures.js';
+import { stateHash } from './state-hash.js';
+
+const range = (key: string, end: string | null = null): KeyRange => {
+  return { key: text(key), end: end === null ? null : text(end) };
+};
+
+const put = (key: string, lease = 0) => {
+  return { op: 'put', key: text(key), value: text('1'), lease, prevKv: false } as const;
+};
+
+/** A machine with the users root and ann, who has the role app. Authentication is still off. */
+class Users extends Bench {
+  constructor(...permissions: Permission[]) {
+    super();
+    for (const user of ['root', 'ann']) this.change({ kind: 'addUser', user, hash: '' });
+    this.change({ kind: 'grantRole', user: 'root', role: 'root' });
+    this.change({ kind: 'addRole', role: 'app' });
+    this.change({ kind: 'grantRole', user: 'ann', role: 'app' });
+    for (const permission of permissions) {
+      this.change({ kind: 'grantPermission', role: 'app', permission });
+    }
+  }
+
+  change(change: AuthChange): void {
+    const reply = this.apply({ op: 'changeAuth', tag: null, change });
+    assert.is(reply.kind === 'authChanged' && reply.fault, null);
+  }
+
+  enable(): this {
+    this.change({ kind: 'enable', tokenKey: text('key') });
+    return this;
+  }
+
+  get ann(): Caller {
+    const passwordIndex = this.machine.auth.state.users.get('ann')?.passwordIndex ?? -1;
+    return { name: 'ann', passwordIndex };
+  }
+
+  /** Opens a session. @returns a function that applies a command in it */
+  session(caller: Caller): (order: Order) => string {
+    const { index: session } = this.apply({ op: 'registerCaller', caller });
+    let sequence = 0;
+    return (order) => {
+      const tag = { session, sequence: ++sequence, acknowledgedBelow: 1 };
+      return outcome(this.apply({ ...order, tag } as Command));
+    };
+  }
+}
+
+function restored(machine: Machine, edit = (rows: StateRow[]) => rows): Machine {
+  const frozen = machine.freeze();
+  const restoring = new MachineRestoring(frozen);
+  for (const row of edit([...{ [Symbol.iterator]: () => frozen.rows }])) restoring.take(row);
+  return restoring.finish();
+}
+
+test('a range is allowed exactly if each key in it is in a permission', () => {
+  const rng = new Rng(1);
+  const bounds = ['a', 'a\0', 'b', 'b\0', 'b\0\0', 'bb', 'c', 'd'];
+  // A key of each gap between two bounds.
+  const keys = bounds.flatMap((key) => [key, `${key}\0`, `${key}\0\0`]);
+  const anyRange = (): KeyRange => {
+    const at = rng.below(bounds.length);
+    const ends = [null, '', ...bounds.slice(at + 1)];
+    return range(bounds[at] as string, ends[rng.below(ends.length)]);
+  };
+  const seen = new Set<boolean>();
+  for (let round = 0; round < 300; round++) {
+    const accesses = ['read', 'write', 'readWrite'] as const;
+    const given = Array.from({ length: rng.below(6) }, () => {
+      return { access: accesses[rng.below(3)] ?? 'read', ...anyRange() };
+    });
+    const { ann, machine } = new Users(...given).enable();
+    const granted = machine.auth.state.roles.get('app') ?? [];
+    for (let check = 0; check < 20; check++) {
+      const wanted = { access: check % 2 === 0 ? 'read' : 'write', range: anyRange() } as const;
+      const fitting = granted.filter(({ access }) => [wanted.access, 'readWrite'].includes(access));
+      const isAllowed = keys
+        .filter((key) => isWithin(key, spanOf(wanted.range)))
+        .every((key) => fitting.some((each) => isWithin(key, spanOf(each))));
+      assert.is(machine.auth.denial(ann, [wanted]) === null, isAllowed, `round ${round}`);
+      seen.add(isAllowed);
+    }
+  }
+  assert.is(seen.size, 2);
+});
+
+test('a command needs the permissions at its place in the log', () => {
+  const bench = new Users({ access: 'write', ...range('a', 'c') });
+  const [nobody, ann] = [bench.session(anonymous), bench.session(bench.ann)];
+  const certified = bench.session({ name: 'ann', passwordIndex: 0 });
+  const all = (): string => [nobody, ann, certified].map((as) => as(put('a'))).join(' ');
+  assert.is(all(), 'put put put');
+  bench.enable();
+  assert.is(all(), 'UNAUTHENTICATED put put');
+  bench.change({ kind: 'setPassword', user: 'ann', hash: '' });
+  assert.is(all(), 'UNAUTHENTICATED LOGIN_EXPIRED put');
+  bench.change({ kind: 'revokePermission', role: 'app', range: range('a', 'c') });
+  const { revision } = bench.machine;
+  assert.is(all(), 'UNAUTHENTICATED LOGIN_EXPIRED PERMISSION_DENIED');
+  assert.is(bench.machine.revision, revision);
+  assert.is(outcome(bench.put('a', '2')), 'put', 'a command without a caller');
+});
+
+test('a user needs a permission for every part of a command, and root for all others', () => {
+  const bench = new Users({ access: 'write', ...range('w') }, { access: 'read', ...range('r') });
+  const ann = bench.enable().session(bench.ann);
+  for (const lease of [1, 2])
+    assert.is(ann({ op: 'grantLease', lease, ttlMillis: 9000 }), 'leaseGranted');
+  bench.apply({ ...put('other', 2), tag: null });
+  const compare = (key: string) =>
+    ({ ...range(key), relation: '=', target: { of: 'version', number: 0 } }) as const;
+  const txn = { op: 'txn', compares: [compare('r')], success: [put('w')], failure: [] } as const;
+  const append = { op: 'append', stream: 'log', records: [text('r')] } as const;
+  const once = { op: 'writeOnce', key: text('id'), ttlMillis: 1000 } as const;
+  const denied: readonly Order[] = [
+    put('r'),
+    put('w', 2),
+    { ...put('w'), prevKv: true },
+    { ...put('w'), sequential: true },
+    { op: 'deleteRange', ...range('w'), prevKv: true },
+    { op: 'deleteRange', ...range('w', 'x'), prevKv: false },
+    { ...txn, compares: [compare('w')] },
+    { ...txn, failure: [{ ...txn, success: [put('r')] }] },
+    { ...txn, failure: [append] },
+    { ...once, write: put('r') },
+    { op: 'revokeLease', lease: 2 },
+    append,
+    { op: 'compactKeys', revision: 2 },
+    { op: 'skipRevisions', revision: 1000 },
+    { op: 'changeAuth', change: { kind: 'grantRole', user: 'ann', role: 'root' } },
+  ];
+  for (const [at, order] of denied.entries()) assert.is(ann(order), 'PERMISSION_DENIED', `${at}`);
+  const allowed = [put('w', 1), txn, { ...once, write: put('w') }, { op: 'revokeLease', lease: 1 }];
+  assert.is((allowed as Order[]).map(ann).join(' '), 'put txn put leaseRevoked');
+});
+
+test('a snapshot has the users of its moment, and the callers of sessions', () => {
+  const bench = new Users(
+    { access: 'read', ...range('a', '') },
+    { access: 'write', ...range('b') },
+  );
+  const { index: session } = bench.enable().apply({ op: 'registerCaller', caller: bench.ann });
+  const copy = restored(bench.machine);
+  assert.is(stateHash(copy), stateHash(bench.machine));
+  assert.is(copy.weigh().now.total, bench.machine.weigh().now.total);
+  const frozen = bench.machine.freeze();
+  const meta = bench.meta();
+  bench.change({ kind: 'deleteRole', role: 'app' });
+  const kinds = [...{ [Symbol.iterator]: () => frozen.rows }].map(({ kind }) => kind).join(' ');
+  assert.match(kinds, /auth role permission permission user userRole user userRole$/);
+  const tag = { session, sequence: 1, acknowledgedBelow: 1 };
+  assert.is(outcome(copy.apply(meta, { ...put('a'), tag })), 'PERMISSION_DENIED');
+  for (const lost of ['auth', 'role', 'user', 'userRole']) {
+    const without = (rows: StateRow[]) => rows.filter(({ kind }) => kind !== lost);
+    assert.throws(() => restored(copy, without), /out of order|without/, lost);
+  }
+});
+
+test.run();

@@ -1,0 +1,59 @@
+/**
+ * Random commands, replies and rows of users and roles.
+ */
+
+import * as fc from 'fast-check';
+import {
+  type AuthChange,
+  type AuthFault,
+  authFaults,
+} from '../../src/machine/commands/auth-commands.js';
+import type { Command, Reply } from '../../src/machine/commands/commands.js';
+import type { SessionTag } from '../../src/machine/commands/session-tag.js';
+import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
+import { counter, line } from './basic-arbitraries.js';
+
+const is = <const Word>(...words: Word[]) => fc.constantFrom(...words);
+const key = fc.uint8Array({ maxLength: 8 });
+const range = { key, end: fc.option(key) };
+const permission = { access: is('read', 'write', 'readWrite'), ...range };
+const hash = fc.string({ maxLength: 60 });
+const caller = fc.record({ name: line, passwordIndex: counter });
+
+const change: fc.Arbitrary<AuthChange> = fc.oneof(
+  fc.record({ kind: is('enable'), tokenKey: key }),
+  fc.record({ kind: is('disable') }),
+  fc.record({ kind: is('addUser'), user: line, hash: fc.option(hash) }),
+  fc.record({ kind: is('deleteUser'), user: line }),
+  fc.record({ kind: is('setPassword'), user: line, hash }),
+  fc.record({ kind: is('grantRole', 'revokeRole'), user: line, role: line }),
+  fc.record({ kind: is('addRole', 'deleteRole'), role: line }),
+  fc.record({ kind: is('grantPermission'), role: line, permission: fc.record(permission) }),
+  fc.record({ kind: is('revokePermission'), role: line, range: fc.record(range) }),
+);
+
+/** Every command about users. */
+export function authCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<Command> {
+  return fc.oneof(
+    fc.record({ op: is('changeAuth'), tag, change }),
+    fc.record({ op: is('registerCaller'), caller }),
+  );
+}
+
+/** Every reply about users. */
+export const authReply: fc.Arbitrary<Reply> = fc.record({
+  kind: is('authChanged'),
+  fault: is<AuthFault | null>(null, ...authFaults),
+  index: counter,
+  term: counter,
+});
+
+/** Every row about users. */
+export const authRow: fc.Arbitrary<StateRow> = fc.oneof(
+  fc.record({ kind: is('auth'), revision: counter, tokenKey: fc.option(key) }),
+  fc.record({ kind: is('role'), name: line }),
+  fc.record({ kind: is('permission'), ...permission }),
+  fc.record({ kind: is('user'), name: line, hash: fc.option(hash), passwordIndex: counter }),
+  fc.record({ kind: is('userRole'), name: line }),
+  fc.record({ kind: is('caller'), caller }),
+);
