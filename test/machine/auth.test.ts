@@ -1,6 +1,6 @@
 /**
  * Users and roles in the machine: which keys a user may use, and that a command needs the
- * permissions at its place in the log. test/etcd/auth-reference.test.ts compares the rest with etcd.
+ * permissions at its place in the log. The reference test compares the rest with etcd.
  */
 
 import { test } from 'uvu';

@@ -92,7 +92,7 @@ test('without them, this machine is served in every way', async () => {
   assert.equal(await served(port), ['plain', 'anonymous', 'stranger', 'client']);
 });
 
-test('other machines need TLS if the server has it, and with a secret a certificate or a login', () => {
+test('other machines need TLS if the server has it, and a proof if it has a secret', () => {
   const cert = { cert: '', key: '' };
   const rows = [
     [null, false, false, [true, true]],
