@@ -138,6 +138,12 @@ const table = [
       'machine/commands/byte-order\\.ts',
     ],
   })),
+  // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0081.
+  {
+    name: 'front-zookeeper',
+    from: 'front/zookeeper/',
+    files: [...front, 'machine/znodes/', 'machine/commands/byte-text\\.ts'],
+  },
   {
     name: 'client',
     from: 'client/',

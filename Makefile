@@ -80,7 +80,7 @@ endef
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps compat compat-deps monitoring-deps clean lab lab-deps deb executable check-kubernetes
+  bench-deps etcd-deps zookeeper-deps compat compat-deps monitoring-deps clean lab lab-deps deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -130,6 +130,7 @@ soak: ## Run the long suites as a whole, for hours: tests, lab, worlds, mutants,
 	@$(MAKE) sim COUNT=5000
 	@$(MAKE) mutants
 	@COUNT=100000 $(NODE_TS) test/etcd/reference.test.ts
+	@COUNT=100000 $(NODE_TS) test/zookeeper/reference.test.ts
 	@$(MAKE) check-package
 	@$(MAKE) compose-test
 	@$(MAKE) compat-deps compat check-kubernetes
@@ -258,6 +259,15 @@ etcd-deps: ## Install etcd and gRPC for Python with apt-get; tests use them
 
 # Programs from conda-forge. Other users must be able to run them, so they are not in this folder.
 TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools
+zookeeper-deps: ## Install ZooKeeper and kazoo with apt-get; tests use them
+	@if command -v java >/dev/null && [ -e /usr/share/java/zookeeper.jar ] && \
+	  /usr/bin/python3 -c 'import kazoo, puresasl' 2>/dev/null; then echo "ZooKeeper is installed"; \
+	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
+	  set -- install -y -q --no-install-recommends libzookeeper-java default-jre-headless \
+	    python3-kazoo python3-pure-sasl; \
+	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
+	else echo "install ZooKeeper and kazoo, or their tests are skipped" >&2; fi
+
 compat-deps: ## Install the programs of make compat, with micromamba and apt-get
 	@if [ -e "$(TOOLS)/bin/kube-apiserver" ]; then :; \
 	elif command -v micromamba >/dev/null; then micromamba create -y -q -p "$(TOOLS)" -c conda-forge \

@@ -22,6 +22,7 @@ import { keyFormat } from './keys/key-format.js';
 import { leaseFormat } from './leases/lease-format.js';
 import type { StateRow } from './snapshot/state-rows.js';
 import { streamFormat } from './streams/stream-format.js';
+import { znodeFormat } from './znodes/znode-format.js';
 
 /** A stored reply may be of any kind. This one breaks the circular reference to `reply`. */
 const anyReply: Format<Reply> = {
@@ -41,6 +42,7 @@ const formats = {
   groups: groupFormat,
   idempotency: idempotencyFormat(anyReply),
   auth: authFormat,
+  znodes: znodeFormat,
   version: versionFormat,
 };
 

@@ -62,6 +62,7 @@ import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
 import { firstVersion } from './versions.js';
+import { type ZnodeBook, Znodes } from './znodes/znodes.js';
 
 /** The active version (versions.ts). A snapshot has it in its header, not in a row. */
 class VersionActive implements StatePart<VersionCommand> {
@@ -95,7 +96,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly groups: Groups = new Groups(this);
   readonly idempotency: Idempotency = new Idempotency(this);
   readonly auth: Auth = new Auth(this.leases);
-  readonly timed: readonly Timed[] = [this.groups, this.idempotency];
+  readonly znodes: Znodes = new Znodes(this);
+  readonly timed: readonly Timed[] = [this.groups, this.idempotency, this.znodes];
   readonly version = new VersionActive();
   timeMillis = 0;
 
@@ -183,6 +185,7 @@ export class Machine {
    */
   beginAnew(): void {
     this.#parts.store.beginAnew(numbersBehind(this.#parts.store.revision));
+    this.#parts.znodes.beginAnew();
   }
 
   /** Applies an entry that changes nothing. @throws AssertionError as `apply` does. */
@@ -309,6 +312,11 @@ export class Machine {
   /** Users and roles, read-only. */
   get auth(): AuthBook {
     return this.#parts.auth;
+  }
+
+  /** ZooKeeper's tree and sessions, read-only. */
+  get znodes(): ZnodeBook {
+    return this.#parts.znodes;
   }
 
   /** Number of live keys. */

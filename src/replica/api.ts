@@ -12,6 +12,7 @@ import type { AuthBook } from '../machine/commands/auth-commands.js';
 import type { Reply, StreamState } from '../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
 import type { RangeOp, RangeResult, TxnOp, TxnResult } from '../machine/commands/key-commands.js';
+import type { ZnodeBook } from '../machine/znodes/znodes.js';
 import type { Index, MemberId, Term } from '../raft/types.js';
 import type {
   ClusterStatus,
@@ -169,6 +170,11 @@ export interface ReplicaApi {
   readonly term: Term;
   /** The newest revision of the key-value store that this server has applied. */
   readonly revision: number;
+  /** ZooKeeper's tree as this server has applied it; null while it is in no cluster. After a
+   * snapshot is installed this is another object, and the former one never changes again. */
+  readonly znodes: ZnodeBook | null;
+  /** Whether the state has reached this server's memory limit. */
+  readonly isStateFull: boolean;
   /** The first message to a client. */
   welcome(): Welcome;
   /**

@@ -513,6 +513,14 @@ export class Replica implements ReplicaApi, UsageSource {
     return this.#member?.machine.auth ?? null;
   }
 
+  get znodes(): ReplicaApi['znodes'] {
+    return this.#member?.machine.znodes ?? null;
+  }
+
+  get isStateFull(): boolean {
+    return this.#member?.quota.isFull === true;
+  }
+
   welcome(): Welcome {
     const { name: server, clusterName: cluster } = this.#peers.self;
     const replaces = this.#member?.core.status().configuration.replaces ?? [];

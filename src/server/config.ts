@@ -21,10 +21,11 @@ import { logFormats, logLevels, modes } from './choices.js';
 import { exposureFault } from './process/exposure.js';
 import { readSecretFile } from './secret-file.js';
 
-/** Default ports: for servers and clients, for Prometheus, and of etcd. */
+/** Default ports: for servers and clients, for Prometheus, of etcd and of ZooKeeper. */
 const portDefault = 5555;
 const metricsPortDefault = 9464;
 const etcdPort = 2379;
+const zooKeeperPort = 2181;
 
 /** A checked server configuration. Times are milliseconds. */
 export interface ServerConfig {
@@ -78,6 +79,19 @@ export interface ServerConfig {
   readonly bcryptCost: number;
   /** Time between progress reports for etcd's watches that ask for them. @default 600,000 */
   readonly watchProgressNotifyInterval: number;
+  /** More addresses for ZooKeeper's protocol, such as its port 2181. @default none */
+  readonly zookeeperListen: readonly string[];
+  /** Serve ZooKeeper's clients without the secret and without a certificate. @default false */
+  readonly zookeeperOpen: boolean;
+  /** The range of session timeouts for ZooKeeper's clients. @default 4000 and 40,000 */
+  readonly zookeeperTimeoutMin: number;
+  readonly zookeeperTimeoutMax: number;
+  /** Longest request of such a client, bytes: `jute.maxbuffer`. @default 1,048,575 */
+  readonly zookeeperRequestBytesMax: number;
+  /** The `user:hash` of the scheme `digest` that no ACL restricts. @default null: none */
+  readonly zookeeperSuperDigest: string | null;
+  /** ZooKeeper's JAAS file, with the users of SASL. @default null: no SASL */
+  readonly zookeeperJaasFile: string | null;
   /** A protocol that must be served. It has no other effect, as all are on. @default null */
   readonly mode: string | null;
   /** Create a cluster: at once without peers, else if none of them is in one. @default false */
@@ -225,6 +239,17 @@ const settings: readonly Setting[] = [
   { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
   { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },
   { name: 'watchProgressNotifyInterval', fallback: 600_000, read: whole(100, 86_400_000) },
+  {
+    name: 'zookeeperListen',
+    fallback: [],
+    read: listOf((one) => formatAddress(address(one, zooKeeperPort))),
+  },
+  { name: 'zookeeperOpen', fallback: false, read: yesOrNo },
+  { name: 'zookeeperTimeoutMin', fallback: 4000, read: whole(1000, 2 ** 31 - 1) },
+  { name: 'zookeeperTimeoutMax', fallback: 40_000, read: whole(1000, 2 ** 31 - 1) },
+  { name: 'zookeeperRequestBytesMax', fallback: 0xf_ffff, read: whole(1024, 4_000_000) },
+  { name: 'zookeeperSuperDigest', fallback: null, read: text('user:hash', /^[^:]*:[\w+/]{27}=$/) },
+  { name: 'zookeeperJaasFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'mode', fallback: null, read: oneOf(modes) },
   { name: 'leader', fallback: false, read: yesOrNo },
   { name: 'electionTimeoutMin', fallback: 300, read: whole(10, 600_000) },
@@ -339,6 +364,9 @@ function crossFaults(config: ServerConfig): string[] {
   const { certFile, keyFile, trustedCaFile } = config;
   if ((certFile ?? keyFile ?? trustedCaFile) !== null && (certFile === null || keyFile === null)) {
     faults.push('TLS needs both cert-file and key-file');
+  }
+  if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
+    faults.push('zookeeper-timeout-max is below zookeeper-timeout-min');
   }
   if (config.voters % 2 === 0) faults.push(`voters (${config.voters}) should be odd`);
   if ((config.expect ?? 1) > 1) {

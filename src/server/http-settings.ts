@@ -26,7 +26,7 @@ export function apisOf(config: ServerConfig, backend: Backend): readonly Api[] {
 /** The names of this server that HTTP requests may use. */
 export function hostNamesOf(config: ServerConfig): readonly string[] {
   const { host, advertise, etcdListen, metricsListen, allowHost } = config;
-  const named = [...advertise, ...etcdListen].map(hostOf);
+  const named = [...advertise, ...etcdListen, ...config.zookeeperListen].map(hostOf);
   const all = [host, metricsListen?.host ?? host, ...named, ...allowHost];
   return all.map((name) => name.toLowerCase());
 }

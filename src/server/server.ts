@@ -13,6 +13,7 @@ import type { Front } from '../front/base/front.js';
 import { GrpcFront } from '../front/grpc/grpc-front.js';
 import { HttpFront } from '../front/http/http-front.js';
 import { NativeFront } from '../front/native/native-front.js';
+import type { ZooKeeperFront } from '../front/zookeeper/zookeeper-front.js';
 import { machineVersions } from '../machine/versions.js';
 import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
@@ -47,6 +48,7 @@ import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
 import { stateBounds } from './state-bounds.js';
 import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
+import { createZooKeeperFront, readSaslUsers } from './zookeeper-settings.js';
 
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
 const ticksPerHeartbeat = 5;
@@ -109,6 +111,7 @@ export async function startServer(
   surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
   const certificates = readCertificates(config);
+  const saslUsers = readSaslUsers(config);
   const meters = new Meters(nodeClock);
   const folder = await openDataFolder(
     {
@@ -121,7 +124,14 @@ export async function startServer(
   );
   const { log } = surroundings;
   const sockets = socketsMax(log);
-  const fronts = createFronts(config, { log, meters }, () => server.usages());
+  const zooKeeper = createZooKeeperFront(config, {
+    clock: nodeClock,
+    log,
+    meters,
+    sockets,
+    saslUsers,
+  });
+  const fronts = createFronts(config, { log, meters, zooKeeper }, () => server.usages());
   const { http } = fronts;
   const fault = (): string | null => server.fault;
   let { secretFile } = config;
@@ -170,7 +180,7 @@ export async function startServer(
 
 function createFronts(
   config: ServerConfig,
-  { log, meters }: { readonly log: Log; readonly meters: Meters },
+  { log, meters, zooKeeper }: { log: Log; meters: Meters; zooKeeper: ZooKeeperFront },
   usages: () => readonly Usage[],
 ) {
   const shared = { clock: nodeClock, log, meters, hostNames: hostNamesOf(config) };
@@ -178,14 +188,15 @@ function createFronts(
   const isRoot = (stream: ClientStream) => config.secret !== null || stream.isInProcess === true;
   const native = new NativeFront({ recordBytesMax: config.recordBytesMax }, { ...shared, isRoot });
   const http = new HttpFront({ ...shared, usages });
+  const adminServer = { services: {}, jsonPaths: {}, isStrict: false, pages: zooKeeper.pages };
   const grpc = new GrpcFront({
     ...shared,
     logins: nodeLogins(config, shared),
-    apis: (backend) => apisOf(config, backend),
+    apis: (backend) => [...apisOf(config, backend), adminServer],
     pages: (request, response) => http.answers(request, response),
   });
-  const all: readonly Front[] = [native, http, grpc];
-  return { native, http, grpc, all, meters };
+  const all: readonly Front[] = [native, http, grpc, zooKeeper];
+  return { native, http, grpc, zooKeeper, all, meters };
 }
 
 /** What each run gets, besides the data folder. */
@@ -307,13 +318,21 @@ class RunningServer implements ServerRun {
           this.#fronts.grpc.accept(socket, client);
         },
         hasUsers: () => this.#replica.auth?.state.tokenKey != null,
+        zooKeeper: {
+          isOpen: this.#config.zookeeperOpen,
+          accept: (socket, client) => this.#fronts.zooKeeper.accept(socket, client),
+        },
         ...chance,
       },
     );
   }
 
   get #httpListen(): readonly Address[] {
-    return this.#config.etcdListen.map((one) => ({ host: hostOf(one), port: portOf(one) }));
+    const { etcdListen, zookeeperListen } = this.#config;
+    return [...etcdListen, ...zookeeperListen].map((one) => ({
+      host: hostOf(one),
+      port: portOf(one),
+    }));
   }
 
   #copyDetector(): CopyDetector {

@@ -331,6 +331,8 @@ export class MemoryCluster implements ClientDialer {
       memberId: 1,
       term: 1,
       usages: () => [],
+      znodes: machine.znodes,
+      isStateFull: false,
       details: () => ({ keys: machine.keyCount, streams: machine.streamCount, peers: [] }),
       get revision() {
         return machine.revision;

@@ -88,6 +88,7 @@ class Stage {
       store: this,
       streams: { expire: () => {} },
       groups: { release: () => {} },
+      znodes: { release: () => {} },
       timed: [],
     });
   }

@@ -7,10 +7,11 @@ import type { Rng } from '../../src/base/rng.js';
 import type { Command, Reply, StreamChange } from '../../src/machine/commands/commands.js';
 import type { DeleteRangeOp, WriteOp } from '../../src/machine/commands/key-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
-import type { Machine } from '../../src/machine/machine.js';
+import { Machine } from '../../src/machine/machine.js';
 import type { Configuration } from '../../src/raft/types.js';
-import { configurationOf, text } from './fixtures.js';
+import { base, configurationOf, text } from './fixtures.js';
 import { KeyWorld } from './key-world.js';
+import { randomZnodeWrites } from './znode-world.js';
 
 /** One entry of a history. */
 export interface Step {
@@ -42,6 +43,8 @@ export class History {
   readonly #rng: Rng;
   readonly #senders: Sender[] = [];
   readonly #keys: KeyWorld;
+  /** Has applied the history so far. */
+  readonly #machine: Machine;
   #index: number;
   #timeMillis = 1_000_000;
   #term = 1;
@@ -50,6 +53,7 @@ export class History {
   constructor(rng: Rng, baseIndex: number) {
     this.#rng = rng;
     this.#keys = new KeyWorld(rng);
+    this.#machine = new Machine({ ...base, index: baseIndex });
     this.#index = baseIndex;
   }
 
@@ -61,7 +65,9 @@ export class History {
     const kind = rng.below(40);
     const configuration = kind === 0 ? this.#configuration() : null;
     const command = kind <= 1 ? null : this.#command();
-    return { timeMillis: this.#timeMillis, term: this.#term, command, configuration };
+    const step = { timeMillis: this.#timeMillis, term: this.#term, command, configuration };
+    applyStep(this.#machine, step);
+    return step;
   }
 
   #configuration(): Configuration {
@@ -73,6 +79,10 @@ export class History {
 
   #command(): Command {
     const rng = this.#rng;
+    if (rng.below(8) === 0) {
+      const writes = randomZnodeWrites(rng, this.#machine.znodes);
+      return { op: 'writeZnodes', tag: this.#tag(), isFull: rng.below(20) === 0, writes };
+    }
     switch (rng.below(19)) {
       case 0:
         this.#senders.push({ session: this.#index, next: 1 });

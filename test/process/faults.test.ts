@@ -28,10 +28,6 @@ test('flags win over the environment, the environment over the file', async () =
     const listening = await server.says('listening');
     assert.is(listening['name'], 'by-flag');
     assert.is(listening['cluster'], 'by-environment');
-    // MODE is accepted: one line, and it goes on.
-    const reported = server.lines.filter(({ msg }) => msg.includes('MODE=zookeeper'));
-    assert.is(reported.length, 1);
-    assert.match(String(reported[0]?.msg), /protocol is not served yet/);
     const client = await servers.client();
     assert.is((await client.append('served')).seq, 1);
   } finally {

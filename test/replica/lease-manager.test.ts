@@ -27,6 +27,7 @@ class Server {
     store: noKeys,
     streams: { expire: () => {} },
     groups: { release: () => {} },
+    znodes: { release: () => {} },
     timed: [],
   });
   /** When the streams need a reading. */

@@ -220,6 +220,7 @@ export class MachineModel {
     if (command.op === 'renewLeases' || command.op === 'expireLeases') {
       return this.#lease(index, term, command);
     }
+    if (command.op === 'writeZnodes') throw new Error('the model has no znodes');
     const { tag } = command;
     if (tag === null) return this.#do(index, term, command);
     const session = this.#sessions.get(tag.session);

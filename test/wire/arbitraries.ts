@@ -18,6 +18,7 @@ import { keyCommandOp, keyCommandResult } from './key-arbitraries.js';
 import { leaseCommand, leaseReply } from './lease-arbitraries.js';
 import { plan, why } from './report-arbitraries.js';
 import { streamState } from './stream-arbitraries.js';
+import { znodeCommand, znodeReply } from './znode-arbitraries.js';
 
 const peer = fc.record({ peerId: label, addresses });
 
@@ -53,6 +54,7 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant('compacted' as const), revision: counter, ...place }),
   fc.record({ kind: fc.constant('streamChanged' as const), state: streamState, ...place }),
   leaseReply,
+  znodeReply,
   groupReply,
   authReply,
   fc.record({ kind: fc.constant('refused' as const), error, ...place }),
@@ -96,6 +98,7 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     revision: counter,
   }),
   leaseCommand(tag),
+  znodeCommand(tag),
   fc.record({
     op: fc.constant('setPolicy' as const),
     words: fc.array(fc.record({ name: line, value: line }), { maxLength: 4 }),

@@ -17,6 +17,7 @@ import { bytes, counter, label, line, positive } from './basic-arbitraries.js';
 import { codecSuite } from './codec-suite.js';
 import { groupRow } from './group-arbitraries.js';
 import { leaseRow } from './lease-arbitraries.js';
+import { znodeRow } from './znode-arbitraries.js';
 
 const ids = fc.array(counter, { maxLength: 4 });
 const u32 = fc.nat(0xffff_ffff);
@@ -49,6 +50,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     learnersNext: ids,
   }),
   leaseRow,
+  znodeRow,
   groupRow,
   authRow,
   fc.record({ kind: fc.constant('trim' as const), recordIndex: counter, index: counter }),

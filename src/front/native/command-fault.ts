@@ -26,6 +26,10 @@ export function commandFault(bytes: Uint8Array, recordBytesMax: number): ErrorIn
       message: 'clients cannot send this command: use the request that sets the policy',
     };
   }
+  if (command.op === 'writeZnodes') {
+    // It states the identities of clients, which only a server can verify.
+    return { code: 'BAD_REQUEST', message: 'only a server can send this command' };
+  }
   if (command.op === 'expireLeases') {
     return { code: 'BAD_REQUEST', message: 'only the leader can send this command' };
   }

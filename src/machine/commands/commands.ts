@@ -18,6 +18,7 @@ import type {
 } from './key-commands.js';
 import type { LeaseCommand, LeaseReply } from './lease-commands.js';
 import type { SessionTag } from './session-tag.js';
+import type { WriteZnodes, ZnodeReply } from './znode-commands.js';
 
 /** Opens a session. Reply: `session`. Untagged: a repeat opens another, unused session. */
 export interface RegisterSession {
@@ -166,6 +167,7 @@ export type Command =
   | GroupCommand
   | WriteOnce
   | ChangeAuth
+  | WriteZnodes
   | SetPolicy
   | VersionCommand;
 
@@ -215,6 +217,7 @@ export type Reply =
   | LeaseReply
   | GroupReply
   | AuthReply
+  | ZnodeReply
   | ({ readonly kind: 'policySet' } & Done)
   | VersionReply
   | ({ readonly kind: 'refused'; readonly error: ErrorInfo } & Done);

@@ -14,9 +14,12 @@ const widthMax = 64;
 /** Smaller nodes are merged with a neighbour, if possible. */
 const widthMin = 16;
 
+/** What the tree needs of its entries. It also stores znodes. */
+type TreeEntry = Pick<KeyVersion, 'key' | 'isLive' | 'modRevision'>;
+
 interface Leaf {
   readonly epoch: number;
-  readonly entries: KeyVersion[];
+  readonly entries: TreeEntry[];
   readonly children: null;
   live: number;
   /** The highest revision of all versions below the node. */
@@ -35,10 +38,12 @@ interface Branch {
 type Node = Leaf | Branch;
 
 /** Receives an entry. Returns false to stop. */
-export type TakeVersion = (version: KeyVersion) => boolean;
+export type TakeVersion<Entry = KeyVersion> = (version: Entry) => boolean;
+
+type Take = TakeVersion<TreeEntry>;
 
 /** A state of the tree. If it comes from `freeze`, it never changes. */
-export class TreeView {
+export class TreeView<Entry extends TreeEntry = KeyVersion> {
   protected root: Node;
 
   constructor(root: Node) {
@@ -51,11 +56,11 @@ export class TreeView {
   }
 
   /** Returns the newest version of a key, which may be a deletion; undefined: not in the index. */
-  find(key: ByteText): KeyVersion | undefined {
+  find(key: ByteText): Entry | undefined {
     let node = this.root;
     while (node.children !== null) node = node.children[childFor(node, key)] as Node;
     const entry = node.entries[placeOf(node.entries, key)];
-    return entry?.key === key ? entry : undefined;
+    return entry?.key === key ? (entry as Entry) : undefined;
   }
 
   /**
@@ -63,18 +68,18 @@ export class TreeView {
    * @param revision skips nodes whose keys were all deleted at this revision; 0: skips none.
    * @returns false when `take` stopped.
    */
-  ascend(from: ByteText, take: TakeVersion, revision = 0): boolean {
-    return ascend(this.root, from, take, revision);
+  ascend(from: ByteText, take: TakeVersion<Entry>, revision = 0): boolean {
+    return ascend(this.root, from, take as Take, revision);
   }
 
   /** Like `ascend`, but by descending key, beginning before `below` (null: at the last key). */
-  descend(below: ByteText | null, take: TakeVersion, revision = 0): boolean {
-    return descend(this.root, below, take, revision);
+  descend(below: ByteText | null, take: TakeVersion<Entry>, revision = 0): boolean {
+    return descend(this.root, below, take as Take, revision);
   }
 
   /** Yields all entries by ascending key, one array per leaf. Never write to them. */
-  leaves(): Generator<readonly KeyVersion[]> {
-    return leavesOf(this.root);
+  leaves(): Generator<readonly Entry[]> {
+    return leavesOf(this.root) as Generator<readonly Entry[]>;
   }
 
   /** Number of live keys from `from` to `end`, without `end` (null: to the last key). */
@@ -85,7 +90,7 @@ export class TreeView {
 }
 
 /** The tree that the store writes to. */
-export class KeyTree extends TreeView {
+export class KeyTree<Entry extends TreeEntry = KeyVersion> extends TreeView<Entry> {
   /** Views may contain nodes of older epochs. */
   #epoch = 0;
 
@@ -94,13 +99,13 @@ export class KeyTree extends TreeView {
   }
 
   /** Returns the tree at this moment. Later changes do not affect it. */
-  freeze(): TreeView {
+  freeze(): TreeView<Entry> {
     this.#epoch += 1;
     return new TreeView(this.root);
   }
 
   /** Adds a version, or replaces the key's previous one. */
-  set(version: KeyVersion): void {
+  set(version: Entry): void {
     const left = this.#own(this.root);
     const right = this.#set(left, version);
     if (right === null) {
@@ -131,7 +136,7 @@ export class KeyTree extends TreeView {
   }
 
   /** @returns the new right neighbour if the node was split, or null. */
-  #set(node: Node, version: KeyVersion): Node | null {
+  #set(node: Node, version: TreeEntry): Node | null {
     node.newest = Math.max(node.newest, version.modRevision);
     if (node.children === null) return this.#setInLeaf(node, version);
     const at = childFor(node, version.key);
@@ -154,7 +159,7 @@ export class KeyTree extends TreeView {
     return right;
   }
 
-  #setInLeaf(leaf: Leaf, version: KeyVersion): Node | null {
+  #setInLeaf(leaf: Leaf, version: TreeEntry): Node | null {
     const { entries, newest } = leaf;
     const at = placeOf(entries, version.key);
     const old = entries[at];
@@ -231,7 +236,7 @@ function widthOf(node: Node): number {
 function firstKeyOf(node: Node): ByteText {
   let at = node;
   while (at.children !== null) at = at.children[0] as Node;
-  return (at.entries[0] as KeyVersion).key;
+  return (at.entries[0] as TreeEntry).key;
 }
 
 function liveOfAll(nodes: readonly Node[]): number {
@@ -240,14 +245,14 @@ function liveOfAll(nodes: readonly Node[]): number {
   return live;
 }
 
-function countLive(entries: readonly KeyVersion[]): number {
+function countLive(entries: readonly TreeEntry[]): number {
   let live = 0;
   for (const entry of entries) if (entry.isLive) live += 1;
   return live;
 }
 
 /** Returns the position of the first entry whose key is at or after `key`. */
-function placeOf(entries: readonly KeyVersion[], key: ByteText): number {
+function placeOf(entries: readonly TreeEntry[], key: ByteText): number {
   const last = entries[entries.length - 1];
   // Ascending keys, such as those of a snapshot, need no search.
   if (last === undefined || last.key < key) return entries.length;
@@ -255,7 +260,7 @@ function placeOf(entries: readonly KeyVersion[], key: ByteText): number {
   let high = entries.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((entries[middle] as KeyVersion).key < key) low = middle + 1;
+    if ((entries[middle] as TreeEntry).key < key) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -275,7 +280,7 @@ function childFor({ firstKeys }: Branch, key: ByteText): number {
   return low - 1;
 }
 
-function* leavesOf(node: Node): Generator<readonly KeyVersion[]> {
+function* leavesOf(node: Node): Generator<readonly TreeEntry[]> {
   if (node.children === null) yield node.entries;
   else for (const child of node.children) yield* leavesOf(child);
 }
@@ -285,12 +290,12 @@ function isBare({ live, newest }: Node, revision: number): boolean {
   return live === 0 && newest <= revision;
 }
 
-function ascend(node: Node, from: ByteText, take: TakeVersion, revision: number): boolean {
+function ascend(node: Node, from: ByteText, take: Take, revision: number): boolean {
   if (isBare(node, revision)) return true;
   if (node.children === null) {
     const { entries } = node;
     for (let at = placeOf(entries, from); at < entries.length; at++) {
-      if (!take(entries[at] as KeyVersion)) return false;
+      if (!take(entries[at] as TreeEntry)) return false;
     }
     return true;
   }
@@ -300,13 +305,13 @@ function ascend(node: Node, from: ByteText, take: TakeVersion, revision: number)
   return true;
 }
 
-function descend(node: Node, below: ByteText | null, take: TakeVersion, revision: number): boolean {
+function descend(node: Node, below: ByteText | null, take: Take, revision: number): boolean {
   if (isBare(node, revision)) return true;
   if (node.children === null) {
     const { entries } = node;
     const end = below === null ? entries.length : placeOf(entries, below);
     for (let at = end - 1; at >= 0; at--) {
-      if (!take(entries[at] as KeyVersion)) return false;
+      if (!take(entries[at] as TreeEntry)) return false;
     }
     return true;
   }
@@ -321,7 +326,7 @@ function liveBelow(node: Node, key: ByteText): number {
   if (node.children === null) {
     let live = 0;
     for (let at = placeOf(node.entries, key) - 1; at >= 0; at--) {
-      if ((node.entries[at] as KeyVersion).isLive) live += 1;
+      if ((node.entries[at] as TreeEntry).isLive) live += 1;
     }
     return live;
   }

@@ -58,6 +58,8 @@ interface LeaseParts {
   readonly streams: { expire(index: Index, leaseMillis: number): void };
   /** Consumers hold records by leases. */
   readonly groups: { release(lease: LeaseId): void };
+  /** ZooKeeper's sessions are leases. */
+  readonly znodes: { release(lease: LeaseId): void };
   /** The other parts that count in lease time. */
   readonly timed: readonly Timed[];
 }
@@ -163,6 +165,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     const count = keys === undefined ? 0 : this.#parts.store.deleteKeys([...keys]);
     assert(!this.#keys.has(id), 'the keys of a lease end with it');
     this.#parts.groups.release(id);
+    this.#parts.znodes.release(id);
     return count;
   }
 

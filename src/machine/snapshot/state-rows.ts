@@ -6,7 +6,7 @@
  *
  * Order: policy · tombstones · history · leases · keys and their versions · sessions, each with its
  * replies · time checkpoints · streams, each with the rows that belong to it · consumer groups,
- * each with its open records · delays · idempotency keys · roles and users.
+ * each with its open records · delays · idempotency keys · roles and users · znodes.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
@@ -14,6 +14,7 @@ import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';
 import type { Caller, Permission, User } from '../commands/auth-commands.js';
 import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
 import type { Deadline } from '../deadlines.js';
+import type { ZnodeRow } from '../znodes/znode-rows.js';
 
 /** Most bytes of a value in one row. The rest of a longer one follows in `valuePart` rows. */
 export const valuePartBytesMax = 32 * 1024;
@@ -265,6 +266,7 @@ export type StateRow =
   | GroupRow
   | DelayRow
   | AuthRow
+  | ZnodeRow
   | IdempotencyRow;
 
 /** The state of a machine at one moment. It stays the same, whatever is applied later. */

@@ -66,6 +66,10 @@ export class StateQuota {
     return `${this.#usedText()}; ${then}: ${todo}`;
   }
 
+  get isFull(): boolean {
+    return this.#share >= 1;
+  }
+
   /** Why this command is rejected at the limit; null when it is accepted. */
   error(command: Uint8Array): ErrorInfo | null {
     if (this.#share < 1 || weigh(command, this.#deps.machine) !== 'adds') return null;

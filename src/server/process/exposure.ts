@@ -13,6 +13,8 @@ interface Exposed {
   readonly secret: NetworkSecret | null;
   readonly open: boolean;
   readonly etcdListen: readonly string[];
+  readonly zookeeperListen: readonly string[];
+  readonly zookeeperOpen: boolean;
   readonly trustedCaFile: string | null;
 }
 
@@ -20,8 +22,13 @@ interface Exposed {
 function unprotected(config: Exposed): readonly [setting: string, host: string] | null {
   if (config.secret !== null) return null;
   if (!isLoopbackHost(config.host)) return ['listen', config.host];
-  const host = config.etcdListen.map(hostOf).find((each) => !isLoopbackHost(each));
-  return host === undefined || config.trustedCaFile !== null ? null : ['etcd-listen', host];
+  if (config.trustedCaFile !== null) return null;
+  const further = { 'etcd-listen': config.etcdListen, 'zookeeper-listen': config.zookeeperListen };
+  for (const [setting, addresses] of Object.entries(further)) {
+    const host = addresses.map(hostOf).find((each) => !isLoopbackHost(each));
+    if (host !== undefined) return [setting, host];
+  }
+  return null;
 }
 
 /** Why a server must not start with these settings, and two solutions; null: it may start. */
@@ -39,6 +46,9 @@ export function exposureFault(config: Exposed): string | null {
 export function exposureWarning(config: Exposed): string | null {
   if (unprotected(config) !== null) {
     return 'this server is open: anyone who can reach this port can join, read and write';
+  }
+  if (config.zookeeperOpen) {
+    return "anyone who reaches this server can use ZooKeeper's protocol: only ACLs protect znodes";
   }
   if (config.secret !== null || config.trustedCaFile === null) return null;
   return 'without a secret, programs on this machine can use the library without a certificate';

@@ -45,9 +45,6 @@ export async function runServer(
   logProcessEvents(log, (reason) => die(log, reason));
   endWithParent(log);
   const { config } = read;
-  if (config.mode === 'zookeeper') {
-    log.warn({ mode: config.mode }, "MODE=zookeeper: ZooKeeper's protocol is not served yet");
-  }
   for (const warning of warnings) log.warn({}, warning);
   keepHeapSpace();
   // One listener for the whole run: a signal that arrives while listeners change is lost.

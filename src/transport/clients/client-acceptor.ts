@@ -28,6 +28,7 @@ import {
   type HttpHandler,
 } from './http-access.js';
 import { NewConnection } from './new-connection.js';
+import { type ZooKeeperService, zooKeeperClientOf, zooKeeperFault } from './zookeeper-access.js';
 
 /** Clients in the queue. Each takes a socket and a few kilobytes. */
 const waitingMax = 4096;
@@ -42,6 +43,9 @@ const skippedMax = 7;
  * is slow, or does not mean to finish it. */
 const handshakesMax = 256;
 const countedMillis = 1000;
+
+/** How long a client may send nothing after its handshake, milliseconds. Pools connect early. */
+const silentInTlsMillisMax = 30_000;
 
 /** What the acceptor needs of the transport. */
 export interface ClientAcceptorDeps {
@@ -59,6 +63,8 @@ export interface ClientAcceptorDeps {
   readonly hasUsers?: (() => boolean) | undefined;
   /** For HTTP with TLS. @default it is not served */
   readonly certificates?: Certificates | null;
+  /** Serves connections that use ZooKeeper's protocol. @default they are closed */
+  readonly zooKeeper?: ZooKeeperService | undefined;
   /** A client was refused because it does not have the secret. */
   readonly unknownPeer: (remote: string, reason: string) => void;
 }
@@ -67,7 +73,7 @@ export class ClientAcceptor {
   readonly #deps: ClientAcceptorDeps;
   readonly #tls: Server;
   readonly #https: Server | null;
-  /** Further ports, which serve only HTTP, and their waiting connections. */
+  /** Further ports, which serve only HTTP and ZooKeeper's protocol, and their connections. */
   readonly #listeners: Listener[] = [];
   readonly #onlyHttp = new WeakSet<Socket>();
   readonly #silent = new Set<Socket>();
@@ -101,11 +107,12 @@ export class ClientAcceptor {
     this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#https?.on('secureConnection', (socket) => {
       this.#handshakes.get(remoteAddressOf(socket))?.();
-      this.#acceptHttp(socket);
+      if (socket.alpnProtocol) this.#acceptHttp(socket);
+      else this.#recogniseInTls(socket);
     });
   }
 
-  /** Opens a further port, which serves only HTTP. @throws QuorateError if it is not available */
+  /** Opens a further port, for other clients. @throws QuorateError if it is not available */
   listen({ host, port }: Address): Promise<void> {
     const listener = createListener((socket) => {
       this.#onlyHttp.add(socket);
@@ -147,6 +154,7 @@ export class ClientAcceptor {
       settle();
       if (protocol === 'tls') this.#enqueue(connection);
       else if (protocol === 'http') this.#acceptHttp(connection.release());
+      else if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());
       else leave(connection.release());
     });
     this.#silent.add(socket);
@@ -197,6 +205,26 @@ export class ClientAcceptor {
     if (fault !== null) unknownPeer(remoteAddressOf(socket), fault);
     if (fault === null && http !== undefined) http(socket, client);
     else socket.destroy();
+  }
+
+  #acceptZooKeeper(socket: Socket): void {
+    const { secret, zooKeeper, certificates = null, unknownPeer } = this.#deps;
+    const client = zooKeeperClientOf(socket);
+    const fault = zooKeeper?.isOpen ? null : zooKeeperFault(client, certificates, secret !== null);
+    if (fault !== null) unknownPeer(client.remoteAddress, fault);
+    if (fault === null && zooKeeper !== undefined) zooKeeper.accept(socket, client);
+    else socket.destroy();
+  }
+
+  /** ZooKeeper's clients do not name their protocol in the handshake, nor do all of HTTP. */
+  #recogniseInTls(socket: Socket): void {
+    const timeout = this.#deps.clock.after(silentInTlsMillisMax, () => socket.destroy());
+    socket.once('close', () => timeout.cancel());
+    const connection = new NewConnection(socket, false, (protocol) => {
+      timeout.cancel();
+      if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());
+      else this.#acceptHttp(connection.release());
+    });
   }
 
   #schedule(): void {

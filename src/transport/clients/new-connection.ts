@@ -1,8 +1,8 @@
 /**
  * A connection that was just accepted. Its first bytes show the protocol: TLS from Quorate clients,
- * HTTP or TLS from clients of other APIs, libp2p from other servers. Then the socket is passed on
- * together with these bytes. In all these protocols the dialling side sends first. Source: RFC
- * 8446, sections 4 and 5.1; RFC 9112, section 3; RFC 9113, section 3.4.
+ * HTTP, ZooKeeper's protocol or TLS from other clients, libp2p from other servers. Then the socket
+ * is passed on together with these bytes. In all these protocols the dialling side sends first.
+ * Source: RFC 8446, sections 4 and 5.1; RFC 9112, section 3; RFC 9113, section 3.4; zookeeper.jute.
  */
 
 import type { Socket } from 'node:net';
@@ -14,7 +14,7 @@ const firstBytesMax = 16 * 1024;
 const recordHeadBytes = 5;
 
 /** The protocol of a connection. */
-export type Protocol = 'tls' | 'http' | 'libp2p';
+export type Protocol = 'tls' | 'http' | 'zookeeper' | 'libp2p';
 
 export class NewConnection {
   readonly socket: Socket;
@@ -65,10 +65,23 @@ export class NewConnection {
 /** First bytes of HTTP requests. The first entry is HTTP/2. */
 const httpStarts = ['PRI * HTTP/2', 'GET /', 'POST /', 'PUT /', 'HEAD /', 'DELETE /', 'OPTIONS /'];
 
+/** ZooKeeper's four-letter words. */
+const words =
+  'conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs';
+
+/** First bytes of ZooKeeper's `connect`: its length, which depends on that of the password and on
+ * the version of the client, and the version of the protocol. */
+const connectStarts = [28, 29, 44, 45].map((bytes) => String.fromCharCode(0, 0, 0, bytes, 0, 0));
+
+const starts = [
+  ...httpStarts.map((start) => [start, 'http'] as const),
+  ...[...connectStarts, ...words.split(' ')].map((start) => [start, 'zookeeper'] as const),
+];
+
 /**
  * Detects the protocol from the first bytes; null: more bytes are needed. In a closed cluster
- * libp2p connections begin with random bytes, which look like another protocol once in a billion
- * connections.
+ * libp2p connections begin with random bytes, which look like another protocol a few times in a
+ * billion connections.
  */
 export function protocolOf(first: Uint8Array): Protocol | null {
   if (first[0] === 0x16 && (first[1] ?? 3) === 3 && (first[2] ?? 0) <= 4) {
@@ -77,13 +90,13 @@ export function protocolOf(first: Uint8Array): Protocol | null {
     if (type === undefined) return null;
     return type === 1 ? 'tls' : 'libp2p';
   }
-  let mayBeHttp = false;
-  for (const start of httpStarts) {
+  let mayBeOther = false;
+  for (const [start, protocol] of starts) {
     const length = Math.min(first.length, start.length);
     let same = 0;
     while (same < length && first[same] === start.charCodeAt(same)) same++;
-    if (same === start.length) return 'http';
-    if (same === length) mayBeHttp = true;
+    if (same === start.length) return protocol;
+    if (same === length) mayBeOther = true;
   }
-  return mayBeHttp ? null : 'libp2p';
+  return mayBeOther ? null : 'libp2p';
 }

@@ -48,6 +48,7 @@ import {
 import { ClientAcceptor } from '../clients/client-acceptor.js';
 import { ClientStreams } from '../clients/client-streams.js';
 import type { HttpHandler } from '../clients/http-access.js';
+import type { ZooKeeperService } from '../clients/zookeeper-access.js';
 import { GossipCount } from '../discovery/gossip-count.js';
 import type { GossipTopic } from '../discovery/gossip-topic.js';
 import type { LocalDiscovery } from '../discovery/mdns.js';
@@ -73,6 +74,8 @@ export interface TransportDeps {
   readonly run?: string;
   /** Serves connections that speak HTTP, on the same port. @default they are closed */
   readonly http?: HttpHandler;
+  /** The same for ZooKeeper's protocol. @default they are closed */
+  readonly zooKeeper?: ZooKeeperService;
   /** @default nobody reads the counts */
   readonly meters?: Meters;
   /** Whether authentication is on. @default it is off */
@@ -173,6 +176,7 @@ class LibP2pTransport implements MeasuredTransport {
       unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
       http: deps.http,
       hasUsers: deps.hasUsers,
+      zooKeeper: deps.zooKeeper,
       certificates: options.certificates,
     });
   }

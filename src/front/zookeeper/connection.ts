@@ -1,0 +1,484 @@
+/**
+ * The connection of one ZooKeeper client. Its writes go to the log without waiting for each other,
+ * and the machine reports each result while it applies the entry. Reads are answered from this
+ * server's tree, at once unless an earlier request is still open. Source: docs/adr/0081.
+ *
+ * Invariants:
+ *  - Replies have the order of the requests. Only pings overtake.
+ *  - A read sees all earlier writes of its connection, and none of the later ones.
+ *  - An event is sent before any reply that shows its change.
+ *  - Nothing is sent unless the session is certain to be alive, except in read-only mode.
+ *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
+ */
+
+import type { LeaseId } from '../../base/lease-id.js';
+import type { RequestMeter } from '../../base/meters.js';
+import { Queue } from '../../base/queue.js';
+import {
+  type Identity,
+  type ZkError,
+  type ZnodeRequest,
+  zkError,
+} from '../../machine/commands/znode-commands.js';
+import { withIdentities } from '../../machine/znodes/acl.js';
+import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
+import type { Znode } from '../../machine/znodes/znode-tree.js';
+import { isPassword, passwordBytes, type ZnodeBook } from '../../machine/znodes/znodes.js';
+import { WireError } from '../../wire/bytes/wire-error.js';
+import { Authentication } from './authentication.js';
+import { JuteReader, JuteWriter, WriterFull } from './jute.js';
+import { answerRead, type Reader } from './reads.js';
+import { type Renewals, type Renewed, renewed } from './renewals.js';
+import { beginReply, writeConnected, writeWritten } from './replies.js';
+import {
+  type Connect,
+  opCode,
+  type Read,
+  readConnect,
+  readRequest,
+  type Write,
+} from './requests.js';
+import type { Watches } from './watches.js';
+import type { WriteBatches } from './write-batches.js';
+import {
+  type ByteSocket,
+  closeSoon,
+  type ZooKeeperClient,
+  type ZooKeeperDeps,
+  type ZooKeeperSettings,
+} from './zookeeper-ports.js';
+
+/** How long a connection may take to get its session, milliseconds. */
+const connectMillisMax = 10_000;
+
+/** The longest first frame, bytes. It has 45 with a password of the usual length. */
+const connectBytesMax = 256;
+
+/** No more requests are read while this many are open, or this many bytes of them. */
+const openMax = 2048;
+const openBytesMax = 2 * 1024 * 1024;
+
+/** No more requests are read while this many bytes wait for the client. */
+const unsentBytesPause = 256 * 1024;
+
+/** Events cannot wait, and neither can reads between two writes. If this many bytes of them wait
+ * for the client, the connection ends. It also limits a single reply. */
+const unsentBytesMax = 64 * 1024 * 1024;
+
+/** One connection, or all that have events, may block the event loop this long, milliseconds. */
+export const sliceMillis = 4;
+
+/** Reads of one node between two checks of the clock. */
+const readsBetweenLooks = 64;
+
+/** Counts of frames and times, of one connection or of all. */
+export class Traffic {
+  received = 0;
+  sent = 0;
+  /** Requests that had to wait for the log, and how long they took, milliseconds. */
+  timed = 0;
+  totalMillis = 0;
+  longestMillis = 0;
+}
+
+/** What the connections of one tree share. */
+export interface ConnectionHost {
+  readonly settings: ZooKeeperSettings;
+  readonly deps: ZooKeeperDeps;
+  readonly book: ZnodeBook;
+  readonly watches: Watches;
+  readonly batches: WriteBatches;
+  readonly renewals: Renewals;
+  readonly traffic: Traffic;
+  /** Whether there has been no leader for longer than a failover takes. */
+  readonly isCutOff: boolean;
+  /** The meter of an operation, by its code. */
+  meterOf(code: number): RequestMeter;
+  /** Calls `work` after this turn of the event loop. */
+  schedule(connection: Connection): void;
+  /** A connection holds this many more bytes of memory, or fewer. It may be closed for that. */
+  hold(bytes: number): void;
+  /** A client was refused because it has seen this zxid, which the cluster has not reached. */
+  fromElsewhere(remoteAddress: string, zxid: number): void;
+  closed(connection: Connection): void;
+}
+
+/** A request that waits for the log, or for an earlier one that does. */
+interface Open {
+  readonly xid: number;
+  readonly request: Read | Write;
+  readonly bytes: number;
+  readonly cameAt: number;
+  readonly meter: RequestMeter;
+  readonly begun: number;
+}
+
+/** `ending`: no more requests are read, and it closes after the last reply. */
+type Phase = 'new' | 'connecting' | 'serving' | 'readOnly' | 'ending' | 'closed';
+
+const errorNames = new Map(Object.entries(zkError).map(([name, code]) => [code, name]));
+
+function errorName(error: ZkError): string | null {
+  return error === zkError.none ? null : (errorNames.get(error) as string);
+}
+
+/** See the head of the file. */
+export class Connection implements Reader, Renewed {
+  readonly host: ConnectionHost;
+  readonly client: ZooKeeperClient;
+  /** See `ZnodeWrite`. */
+  readonly attachment: number;
+  readonly out = new JuteWriter(unsentBytesMax);
+  readonly watched = new Set<string>();
+  readonly traffic = new Traffic();
+  /** When it was accepted, milliseconds since 1970. */
+  readonly establishedAt: number;
+  session: LeaseId = 0;
+  timeoutMillis = 0;
+  identities: readonly Identity[];
+  aliveUntil: number;
+  watchBytes = 0;
+  /** All its memory, as last reported to the host. */
+  heldBytes = 0;
+  readonly #socket: ByteSocket;
+  readonly #in = new JuteReader();
+  readonly #open = new Queue<Open>();
+  readonly #authentication: Authentication;
+  #phase: Phase = 'new';
+  #connect: (Connect & { readonly sentAt: number }) | null = null;
+  #openBytes = 0;
+  #openWrites = 0;
+  #sequence = 0;
+  /** The size of the last write to the socket, if it must drain first; else 0. */
+  #drainingBytes = 0;
+  #isPaused = false;
+
+  constructor(
+    socket: ByteSocket,
+    client: ZooKeeperClient,
+    attachment: number,
+    host: ConnectionHost,
+  ) {
+    this.host = host;
+    this.#socket = socket;
+    this.client = client;
+    this.attachment = attachment;
+    this.identities = client.identities;
+    this.#authentication = new Authentication(host.deps);
+    this.establishedAt = Math.floor(host.deps.clock.wallMillis());
+    this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
+    socket.on('close', () => this.close('the client has left'));
+    socket.on('drain', () => {
+      this.#drainingBytes = 0;
+      this.work();
+    });
+  }
+
+  /** Requests without a reply. */
+  get outstanding(): number {
+    return this.#open.length;
+  }
+
+  get isReadOnly(): boolean {
+    return this.#phase === 'readOnly';
+  }
+
+  received(bytes: Uint8Array): void {
+    if (this.#phase === 'closed' || this.#phase === 'ending') return;
+    this.#in.push(bytes);
+    this.work();
+  }
+
+  /** Ends the connection at once. Its session stays. */
+  close(reason: string): void {
+    if (this.#end(reason)) this.#socket.destroy();
+  }
+
+  /** Reads and answers what it can, and sends the result. */
+  work(): void {
+    if (this.#phase === 'closed') return;
+    const now = this.host.deps.clock.monotonicMillis();
+    if (now >= this.aliveUntil) return this.close('its session may have expired');
+    try {
+      const isPaused = !this.#readRequests(now);
+      if (isPaused && !this.#isPaused) this.#socket.pause();
+      else if (!isPaused && this.#isPaused) this.#socket.resume();
+      this.#isPaused = isPaused;
+      this.#flush();
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#account();
+  }
+
+  notify(frame: Uint8Array): void {
+    try {
+      this.out.raw(frame);
+      this.#sent();
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#later();
+  }
+
+  /** The machine has given this connection its session. */
+  connected({ id, password }: Readonly<ZnodeSession>, timeoutMillis: number): void {
+    this.session = id;
+    this.timeoutMillis = timeoutMillis;
+    this.aliveUntil = 0;
+    renewed(this, this.#connect?.sentAt ?? 0, timeoutMillis);
+    this.#welcome('serving', password);
+    this.#later();
+  }
+
+  /** Its session has ended. */
+  ended(): void {
+    const last = this.#open.last()?.request;
+    const isExpected = last?.kind === 'write' && last.code === opCode.closeSession;
+    if (!isExpected) this.close('its session has ended');
+  }
+
+  /** The machine has applied or refused the first open write. */
+  written(error: ZkError, nodes: readonly Znode[]): void {
+    if (this.#phase === 'connecting') return this.#refused(error);
+    if (error === zkError.sessionExpired || error === zkError.sessionMoved) {
+      return this.close('its session has ended or moved');
+    }
+    try {
+      const { xid, request, cameAt, meter, begun } = this.#shift();
+      const write = request as Write;
+      this.#openWrites -= 1;
+      writeWritten(this.out, write, { xid, zxid: this.host.book.zxid, error, nodes });
+      this.#sent();
+      this.#time(cameAt);
+      meter.end(begun, errorName(error));
+      if (write.request.op === 'auth') {
+        this.identities = this.host.book.sessions.get(this.session)?.identities ?? [];
+        if (error !== zkError.none) this.#phase = 'ending';
+      }
+      this.#answerOpenReads();
+    } catch (fault) {
+      this.#failed(fault);
+    }
+    this.#later();
+  }
+
+  /** @returns whether it waits for more bytes. */
+  #readRequests(now: number): boolean {
+    this.#answerOpenReads();
+    for (let count = 1; this.#mayRead(); count++) {
+      if (!this.#nextFrame()) return true;
+      if (this.#phase === 'new') {
+        this.#begin(readConnect(this.#in), now);
+        continue;
+      }
+      if (count === 1) this.#heard(now);
+      const isLight = this.#request(now);
+      if (isLight && count % readsBetweenLooks !== 0) continue;
+      if (this.host.deps.clock.monotonicMillis() - now < sliceMillis) continue;
+      this.host.schedule(this);
+      return false;
+    }
+    // A client that waits for its session sends nothing, and only a reader notices that it leaves.
+    return this.#phase === 'connecting' && this.#in.waiting === 0;
+  }
+
+  /** Moves to the next request. @returns false if it is not complete. */
+  #nextFrame(): boolean {
+    const { settings, traffic } = this.host;
+    const length = this.#in.nextLength ?? 0;
+    if (length > (this.#phase === 'new' ? connectBytesMax : settings.requestBytesMax)) {
+      throw new WireError(`a request of ${length} bytes`);
+    }
+    if (!this.#in.nextFrame()) return false;
+    this.traffic.received += 1;
+    traffic.received += 1;
+    return true;
+  }
+
+  #heard(now: number): void {
+    if (this.isReadOnly) this.aliveUntil = now + this.timeoutMillis;
+    else this.host.renewals.heard(this, now);
+  }
+
+  #mayRead(): boolean {
+    const phase = this.#phase;
+    if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
+    if (this.#open.length >= openMax || this.#openBytes >= openBytesMax) return false;
+    return this.out.length < unsentBytesPause && !this.host.batches.isBusy;
+  }
+
+  #begin(connect: Connect, now: number): void {
+    const { settings, deps, isCutOff } = this.host;
+    const { lastZxid, session } = connect;
+    // The copy lets go of the buffer that the request came in.
+    const given = Uint8Array.from(connect.password);
+    const password = session === 0 ? deps.randomBytes(passwordBytes) : given;
+    const asked = Math.max(connect.timeoutMillis, settings.timeoutMillisMin);
+    const timeoutMillis = Math.min(asked, settings.timeoutMillisMax);
+    this.#connect = { ...connect, password, timeoutMillis, sentAt: now };
+    this.session = session;
+    if (isCutOff) return this.#beginReadOnly(this.#connect, now);
+    this.#phase = 'connecting';
+    const { identities } = this;
+    this.#submit({ op: 'connect', password, timeoutMillis, lastZxid, identities }, connectBytesMax);
+  }
+
+  /** A session that begins here exists only in this server. */
+  #beginReadOnly({ mayBeReadOnly, lastZxid, password, timeoutMillis }: Connect, now: number): void {
+    const { book } = this.host;
+    const known = book.sessions.get(this.session);
+    const isForeign = known !== undefined && !isPassword(known, password);
+    if (mayBeReadOnly !== true || lastZxid > book.zxid || isForeign) {
+      return this.close('this server has no leader');
+    }
+    this.session ||= this.attachment;
+    this.timeoutMillis = timeoutMillis;
+    this.aliveUntil = now + timeoutMillis;
+    this.#welcome('readOnly', password);
+  }
+
+  #refused(error: ZkError): void {
+    if (error === zkError.connectionLoss) {
+      this.host.fromElsewhere(this.client.remoteAddress, this.#connect?.lastZxid ?? 0);
+    }
+    if (error !== zkError.sessionExpired) return this.close(`no session: error ${error}`);
+    this.session = 0;
+    this.#welcome('ending', new Uint8Array(passwordBytes));
+    this.#later();
+  }
+
+  #welcome(phase: Phase, password: Uint8Array): void {
+    const isReadOnly = this.#connect?.mayBeReadOnly === null ? null : phase === 'readOnly';
+    const { session: id, timeoutMillis } = this;
+    this.#phase = phase;
+    writeConnected(this.out, { timeoutMillis, id, password, isReadOnly });
+    this.#sent();
+  }
+
+  /** Handles the current frame. @returns false if that may have taken long. */
+  #request(cameAt: number): boolean {
+    const bytes = this.#in.remaining;
+    const [xid, code] = [this.#in.int(), this.#in.int()];
+    if (code === opCode.ping) {
+      const pingXid = -2;
+      beginReply(this.out, pingXid, this.host.book.zxid, zkError.none);
+      this.out.endFrame();
+      this.#sent();
+      return true;
+    }
+    const request = this.#prepare(readRequest(code, this.#in));
+    const error = request.kind === 'known' ? request.error : zkError.none;
+    const isLast = error === zkError.authFailed || error === zkError.unimplemented;
+    if (isLast || code === opCode.closeSession) this.#phase = 'ending';
+    const meter = this.host.meterOf(code);
+    const open = { xid, request, bytes, cameAt, meter, begun: meter.begin() };
+    if (request.kind !== 'write' && this.#open.length === 0) {
+      this.#answer(open, request);
+      return request.kind === 'node';
+    }
+    this.#open.push(open);
+    this.#openBytes += bytes;
+    if (request.kind !== 'write') return true;
+    this.#openWrites += 1;
+    this.#sequence += 1;
+    this.#submit(request.request, bytes);
+    return true;
+  }
+
+  /** Verifies proofs. In read-only mode it also replaces writes by their answers. */
+  #prepare(read: ReturnType<typeof readRequest>): Read | Write {
+    const isProof = read.kind === 'auth' || read.kind === 'sasl';
+    const checked = isProof ? this.#authentication.check(read, this.client.identities) : read;
+    if (checked.kind !== 'write' || !this.isReadOnly) return checked;
+    const { request, token } = checked;
+    if (request.op === 'close') return { kind: 'known', error: zkError.none };
+    if (request.op !== 'auth') return { kind: 'known', error: zkError.notReadOnly };
+    const identities = withIdentities(this.identities, request.identities);
+    if (identities === null) return { kind: 'known', error: zkError.authFailed };
+    this.identities = identities;
+    return { kind: 'known', error: zkError.none, ...(token && { token }) };
+  }
+
+  #submit(request: ZnodeRequest, bytes: number): void {
+    const { session, attachment } = this;
+    this.host.batches.add({ session, attachment, sequence: this.#sequence, request }, bytes);
+  }
+
+  /** Answers the reads before the first open write. If there is one, they cannot wait for a slow
+   * client: they must not see that write. */
+  #answerOpenReads(): void {
+    while (this.#openWrites > 0 || this.out.length < unsentBytesPause) {
+      const request = this.#open.at(0)?.request;
+      if (request === undefined || request.kind === 'write') return;
+      this.#answer(this.#shift(), request);
+    }
+  }
+
+  #answer({ xid, meter, begun }: Open, read: Read): void {
+    meter.end(begun, errorName(answerRead(this, xid, read)));
+    this.#sent();
+  }
+
+  #shift(): Open {
+    const open = this.#open.shift() as Open;
+    this.#openBytes -= open.bytes;
+    return open;
+  }
+
+  #sent(): void {
+    this.traffic.sent += 1;
+    this.host.traffic.sent += 1;
+  }
+
+  #time(cameAt: number): void {
+    const millis = this.host.deps.clock.monotonicMillis() - cameAt;
+    for (const traffic of [this.traffic, this.host.traffic]) {
+      traffic.timed += 1;
+      traffic.totalMillis += millis;
+      traffic.longestMillis = Math.max(traffic.longestMillis, millis);
+    }
+  }
+
+  #flush(): void {
+    if (this.#drainingBytes > 0 || this.#phase === 'closed') return;
+    const { length } = this.out;
+    if (length > 0 && !this.#socket.write(this.out.take())) this.#drainingBytes = length;
+    if (this.#phase === 'ending' && this.#open.length === 0) {
+      if (this.#end('it has its last reply')) closeSoon(this.#socket, this.host.deps.clock);
+    } else if (length >= unsentBytesPause) this.host.schedule(this);
+  }
+
+  #later(): void {
+    this.host.schedule(this);
+    this.#account();
+  }
+
+  #account(): void {
+    const buffers = this.#in.heldBytes + this.out.heldBytes + this.#drainingBytes;
+    const bytes = this.#phase === 'closed' ? 0 : buffers + this.#openBytes + this.watchBytes;
+    const step = bytes - this.heldBytes;
+    this.heldBytes = bytes;
+    if (step !== 0) this.host.hold(step);
+  }
+
+  /** An error in our code ends only the connection, not the server. */
+  #failed(error: unknown): void {
+    if (error instanceof WriterFull) return this.close(`${error.message} wait for the client`);
+    if (error instanceof WireError) return this.close(error.message);
+    this.host.deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+    this.close('an internal error');
+  }
+
+  /** @returns false if it had ended before. */
+  #end(reason: string): boolean {
+    if (this.#phase === 'closed') return false;
+    this.#phase = 'closed';
+    const { deps, watches } = this.host;
+    deps.log.debug({ client: this.client.remoteAddress, reason }, 'ZooKeeper client gone');
+    watches.removeAll(this);
+    this.host.closed(this);
+    this.#account();
+    return true;
+  }
+}

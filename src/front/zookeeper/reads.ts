@@ -1,0 +1,182 @@
+/**
+ * Answers the requests that do not go through the log, from this server's own tree. Source:
+ * FinalRequestProcessor.java and DataTree.java of Apache ZooKeeper 3.8.4.
+ *
+ * Invariants: nothing about a node but its existence is sent to a client that may not read it. A
+ * watch begins at exactly the state that the reply shows.
+ */
+
+import { unreachable } from '../../base/assert.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { type ZkError, zkError } from '../../machine/commands/znode-commands.js';
+import { allows, permission } from '../../machine/znodes/acl.js';
+import { type EventType, eventType } from '../../machine/znodes/znode-ops.js';
+import type { Znode } from '../../machine/znodes/znode-tree.js';
+import type { ZnodeBook } from '../../machine/znodes/znodes.js';
+import type { JuteWriter } from './jute.js';
+import { beginPart, beginReply, endParts, writeFailedPart, writeStat } from './replies.js';
+import { type NodeRead, opCode, type Read, type SetWatches } from './requests.js';
+import { eventFrame, type Watcher, type Watches, watchKind } from './watches.js';
+
+/** The connection that reads. */
+export interface Reader extends Watcher {
+  readonly session: LeaseId;
+  readonly out: JuteWriter;
+  readonly host: { readonly book: ZnodeBook; readonly watches: Watches };
+}
+
+/** Writes the frame that answers a request, after the events that the request causes.
+ * @returns the error in it. */
+export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
+  const { out, host } = reader;
+  const { zxid, tree } = host.book;
+  let error: ZkError = zkError.none;
+  switch (read.kind) {
+    case 'node': {
+      const node = find(reader, read);
+      if (typeof node === 'number') error = node;
+      beginReply(out, xid, zxid, error);
+      if (typeof node !== 'number') writeNode(reader, read.code, node);
+      break;
+    }
+    case 'multiRead':
+      beginReply(out, xid, zxid, error);
+      for (const part of read.reads) writePart(reader, part);
+      endParts(out);
+      break;
+    case 'setWatches':
+      setWatches(reader, read);
+      beginReply(out, xid, zxid, error);
+      break;
+    case 'watch':
+      error = changeWatch(reader, read);
+      beginReply(out, xid, zxid, error);
+      // Without this record, Java's client closes the connection.
+      if (read.code === opCode.addWatch && error === zkError.none) out.int(0);
+      break;
+    case 'ephemerals': {
+      const prefix = ['', '/'].includes(read.prefix.trim()) ? '' : read.prefix;
+      beginReply(out, xid, zxid, error);
+      out.strings(tree.ephemeralsOf(reader.session).filter((path) => path.startsWith(prefix)));
+      break;
+    }
+    case 'whoAmI':
+      beginReply(out, xid, zxid, error);
+      writeIdentities(reader);
+      break;
+    case 'known':
+      error = read.error;
+      beginReply(out, xid, zxid, error);
+      if (read.token !== undefined) out.buffer(read.token);
+      break;
+    default:
+      unreachable(read);
+  }
+  out.endFrame();
+  return error;
+}
+
+/** Finds the node of a read, and sets the watch that it asks for. */
+function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkError {
+  const { book, watches: all } = reader.host;
+  // ZooKeeper has its root under both names.
+  const node = book.tree.find(path || '/');
+  if (node === undefined) {
+    if (code !== opCode.exists) return zkError.noNode;
+    if (path.includes('\0')) return zkError.badArguments;
+    if (watches) all.add(reader, path, watchKind.data);
+    return zkError.noNode;
+  }
+  const needed = code === opCode.getAcl ? permission.read | permission.admin : permission.read;
+  if (!allows(node.acl.entries, needed, reader.identities)) return zkError.noAuth;
+  const isData = code === opCode.getData || code === opCode.exists;
+  if (watches) all.add(reader, path, isData ? watchKind.data : watchKind.children);
+  return node;
+}
+
+function writeNode(reader: Reader, code: number, node: Znode): void {
+  const { out, host } = reader;
+  if (code === opCode.getAllChildrenNumber) return out.int(host.book.tree.countDescendants(node));
+  if (code === opCode.getData) out.buffer(node.data);
+  else if (code === opCode.getAcl) writeAcl(reader, node);
+  else if (code !== opCode.exists) out.strings(host.book.tree.childrenOf(node));
+  if (code !== opCode.getChildren) writeStat(out, node);
+}
+
+function writePart(reader: Reader, part: NodeRead): void {
+  const node = find(reader, part);
+  if (typeof node === 'number') return writeFailedPart(reader.out, node);
+  beginPart(reader.out, part.code);
+  writeNode(reader, part.code, node);
+}
+
+function writeAcl({ out, identities }: Reader, { acl: { entries } }: Znode): void {
+  // With the hash of a password, a client could guess the password.
+  const showsHashes = allows(entries, permission.admin, identities);
+  out.int(entries.length);
+  for (const { permissions, scheme, id } of entries) {
+    out.int(permissions);
+    out.string(scheme);
+    out.string(scheme === 'digest' && !showsHashes ? `${userOf(id)}:x` : id);
+  }
+}
+
+function writeIdentities({ out, identities }: Reader): void {
+  const shown = identities.filter(({ scheme }) => scheme !== 'super');
+  out.int(shown.length);
+  for (const { scheme, id } of shown) {
+    out.string(scheme);
+    out.string(scheme === 'digest' ? userOf(id) : id);
+  }
+}
+
+function userOf(digest: string): string {
+  return digest.slice(0, digest.indexOf(':'));
+}
+
+/** Sends the events that the client has missed, and sets its other watches again. */
+function setWatches(reader: Reader, request: SetWatches): void {
+  const { book, watches } = reader.host;
+  const { created, deleted, dataChanged, childrenChanged } = eventType;
+  const restore = (paths: readonly string[], kind: number, missed: Missed): void => {
+    for (const path of paths) {
+      const node = book.tree.find(path);
+      const type = missed(node);
+      if (type === null) watches.add(reader, path, kind);
+      else if (node === undefined || allows(node.acl.entries, permission.read, reader.identities)) {
+        reader.out.raw(eventFrame(type, path));
+      }
+    }
+  };
+  const since = (field: 'mzxid' | 'pzxid', type: EventType): Missed => {
+    return (node) => {
+      if (node === undefined) return deleted;
+      return node[field] > request.zxid ? type : null;
+    };
+  };
+  restore(request.data, watchKind.data, since('mzxid', dataChanged));
+  restore(request.exists, watchKind.data, (node) => (node === undefined ? null : created));
+  restore(request.children, watchKind.children, since('pzxid', childrenChanged));
+  restore(request.persistent, watchKind.persistent, () => null);
+  restore(request.recursive, watchKind.recursive, () => null);
+}
+
+/** The event that a watch has missed, given the present node; null: none. */
+type Missed = (node: Znode | undefined) => EventType | null;
+
+const { data, children, persistent, recursive } = watchKind;
+
+/** The kinds of watches by ZooKeeper's numbers: for `addWatch`, and for the other two requests. */
+const kindByMode: readonly number[] = [persistent, recursive];
+const anyKind = data | children | persistent | recursive;
+const kindsByType: readonly number[] = [0, children, data, anyKind, persistent, recursive];
+
+function changeWatch(reader: Reader, { code, path, type }: Read & { kind: 'watch' }): ZkError {
+  const { watches } = reader.host;
+  const kinds = (code === opCode.addWatch ? kindByMode : kindsByType)[type] ?? 0;
+  if (kinds === 0) return zkError.marshalling;
+  if (code === opCode.addWatch) watches.add(reader, path, kinds);
+  else if ((watches.kindsOf(reader, path) & kinds) === 0) return zkError.noWatcher;
+  else if (code === opCode.removeWatches) watches.remove(reader, path, kinds);
+  return zkError.none;
+}

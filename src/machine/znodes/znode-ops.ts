@@ -1,0 +1,197 @@
+/**
+ * The operations on single znodes. If a request has several faults, the order of the checks decides
+ * which error the client gets, so the order is ZooKeeper's. Source: PrepRequestProcessor.java and
+ * DataTree.java of Apache ZooKeeper 3.8.
+ *
+ * Invariants: an operation that fails changes nothing. Every node but the root has a parent, which
+ * is not ephemeral and knows the number of its children.
+ */
+
+import { unreachable } from '../../base/assert.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import {
+  addsData,
+  type CreateZnode,
+  createMode,
+  type Identity,
+  type SetZnodeData,
+  type ZkError,
+  type ZnodeOp,
+  zkError,
+} from '../commands/znode-commands.js';
+import { allows, permission, storedAcl } from './acl.js';
+import { beginUsage, countUsage, exceedsQuota } from './quotas.js';
+import { fixedPaths, isValidPath, parentOf, sequenceSuffix } from './znode-path.js';
+import { Znode, type ZnodeTree } from './znode-tree.js';
+
+/** ZooKeeper's longest time to live, milliseconds. */
+export const ttlMillisMax = 2 ** 40 - 1;
+
+/** The kinds of events, by ZooKeeper's numbers. */
+export const eventType = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
+
+/** One of the numbers of `eventType`. */
+export type EventType = (typeof eventType)[keyof typeof eventType];
+
+/** A change of a node. */
+export interface ZnodeEvent {
+  readonly type: EventType;
+  readonly node: Znode;
+}
+
+/** The write that operations belong to. */
+export interface WriteContext {
+  readonly tree: ZnodeTree;
+  readonly zxid: number;
+  readonly timeMillis: number;
+  readonly isFull: boolean;
+  readonly session: { readonly id: LeaseId; readonly identities: readonly Identity[] };
+  /** Operations add their events here. */
+  readonly events: ZnodeEvent[];
+}
+
+/** Carries out an operation. @returns the node after it (a deleted one as it was), or the error. */
+export function applyOp(context: WriteContext, op: ZnodeOp): Znode | ZkError {
+  if (context.isFull && addsData(op)) return zkError.quotaExceeded;
+  switch (op.op) {
+    case 'create':
+      return create(context, op);
+    case 'setData':
+      return setData(context, op);
+    case 'delete':
+      return deleteNode(context, op);
+    case 'setAcl':
+      return setAcl(context, op);
+    case 'check': {
+      const node = permitted(context, op.path, permission.read);
+      return typeof node === 'number' || fits(node.version, op) ? node : zkError.badVersion;
+    }
+    default:
+      return unreachable(op);
+  }
+}
+
+/** Deletes a node without children, without any check. */
+export function remove(context: Pick<WriteContext, 'tree' | 'zxid' | 'events'>, node: Znode): void {
+  const { tree, events } = context;
+  const parent = tree.own(tree.find(parentOf(node.path)) as Znode);
+  parent.children -= 1;
+  parent.pzxid = context.zxid;
+  tree.remove(node);
+  countUsage(tree, node.path, { count: -1, bytes: -node.dataBytes });
+  events.push({ type: eventType.deleted, node }, { type: eventType.childrenChanged, node: parent });
+}
+
+function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
+  const { tree, session } = context;
+  const { mode, ttlMillis, data } = op;
+  const hasTtl = mode === createMode.ttl || mode === createMode.ttlSequential;
+  const isKnown = mode <= createMode.ttlSequential && hasTtl === ttlMillis > 0;
+  if (!isKnown || ttlMillis > ttlMillisMax || !hasParent(op.path)) return zkError.badArguments;
+  const acl = storedAcl(op.acl, session.identities);
+  if (acl === null) return zkError.invalidAcl;
+  const found = permittedParent(context, op.path, permission.create);
+  if (typeof found === 'number') return found;
+  const path = isSequential(mode) ? op.path + sequenceSuffix(found.creates) : op.path;
+  if (!isValidPath(path)) return zkError.badArguments;
+  if (tree.find(path) !== undefined) return zkError.nodeExists;
+  if (found.owner !== 0) return zkError.noChildrenForEphemerals;
+  const growth = { count: 1, bytes: data?.length ?? 0 };
+  if (exceedsQuota(tree, path, growth)) return zkError.quotaExceeded;
+
+  const parent = tree.own(found);
+  parent.children += 1;
+  parent.creates = (parent.creates + 1) | 0;
+  parent.pzxid = context.zxid;
+  const node = new Znode(path, newFields(context, op), tree.share(acl));
+  tree.add(node, data);
+  beginUsage(tree, node);
+  countUsage(tree, path, growth);
+  context.events.push({ type: eventType.created, node });
+  context.events.push({ type: eventType.childrenChanged, node: parent });
+  return node;
+}
+
+function newFields({ zxid, timeMillis, session }: WriteContext, { mode, ttlMillis }: CreateZnode) {
+  const isEphemeral = mode === createMode.ephemeral || mode === createMode.ephemeralSequential;
+  return {
+    czxid: zxid,
+    mzxid: zxid,
+    pzxid: zxid,
+    ctime: timeMillis,
+    mtime: timeMillis,
+    version: 0,
+    aversion: 0,
+    creates: 0,
+    owner: isEphemeral ? session.id : 0,
+    isContainer: mode === createMode.container,
+    ttlMillis,
+  };
+}
+
+function setData(context: WriteContext, op: SetZnodeData): Znode | ZkError {
+  const { tree } = context;
+  const found = permitted(context, op.path, permission.write);
+  if (typeof found === 'number') return found;
+  const growth = { count: 0, bytes: (op.data?.length ?? 0) - found.dataBytes };
+  if (exceedsQuota(tree, op.path, growth)) return zkError.quotaExceeded;
+  if (!fits(found.version, op)) return zkError.badVersion;
+  const node = tree.own(found);
+  tree.setData(node, op.data);
+  node.version = (node.version + 1) | 0;
+  node.mzxid = context.zxid;
+  node.mtime = context.timeMillis;
+  countUsage(tree, op.path, growth);
+  context.events.push({ type: eventType.dataChanged, node });
+  return node;
+}
+
+function deleteNode(context: WriteContext, op: ZnodeOp & { op: 'delete' }): Znode | ZkError {
+  if (!hasParent(op.path) || fixedPaths.includes(op.path)) return zkError.badArguments;
+  const parent = permittedParent(context, op.path, permission.delete);
+  if (typeof parent === 'number') return parent;
+  const node = context.tree.find(op.path);
+  if (node === undefined) return zkError.noNode;
+  if (!fits(node.version, op)) return zkError.badVersion;
+  if (node.children > 0) return zkError.notEmpty;
+  remove(context, node);
+  return node;
+}
+
+function setAcl(context: WriteContext, op: ZnodeOp & { op: 'setAcl' }): Znode | ZkError {
+  const { tree, session } = context;
+  if (!isValidPath(op.path)) return zkError.badArguments;
+  const acl = storedAcl(op.acl, session.identities);
+  if (acl === null) return zkError.invalidAcl;
+  const found = permitted(context, op.path, permission.admin);
+  if (typeof found === 'number') return found;
+  if (!fits(found.aversion, op)) return zkError.badVersion;
+  const node = tree.withAcl(found, tree.share(acl));
+  node.aversion = (node.aversion + 1) | 0;
+  return node;
+}
+
+/** The node, if the client has this permission for it. */
+function permitted({ tree, session }: WriteContext, path: string, needed: number): Znode | ZkError {
+  const node = tree.find(path);
+  if (node === undefined) return isValidPath(path) ? zkError.noNode : zkError.badArguments;
+  return allows(node.acl.entries, needed, session.identities) ? node : zkError.noAuth;
+}
+
+function permittedParent(context: WriteContext, path: string, needed: number): Znode | ZkError {
+  const parent = permitted(context, parentOf(path), needed);
+  return parent === zkError.badArguments ? zkError.noNode : parent;
+}
+
+function hasParent(path: string): boolean {
+  return path.includes('/') && !path.includes('\0');
+}
+
+function isSequential(mode: number): boolean {
+  const { sequential, ephemeralSequential, ttlSequential } = createMode;
+  return mode === sequential || mode === ephemeralSequential || mode === ttlSequential;
+}
+
+function fits(actual: number, { version }: { readonly version: number }): boolean {
+  return version === -1 || version === actual;
+}

@@ -1,0 +1,35 @@
+/**
+ * The paths of znodes. Source: PathUtils.java of Apache ZooKeeper.
+ */
+
+/** The longest path, UTF-16 units. ZooKeeper only limits the size of the request. */
+export const pathCharsMax = 65_536;
+
+/** The node that lists the members. */
+export const configPath = '/zookeeper/config';
+
+/** The node below which quotas are stored. */
+export const quotaPath = '/zookeeper/quota';
+
+/** The nodes that always exist, parents first. */
+export const fixedPaths: readonly string[] = ['/', '/zookeeper', configPath, quotaPath];
+
+/** A forbidden character, or a name that is empty, `.` or `..`. */
+const invalid = /[^\u0020-\u007e\u00a0-\ud7ff\uf900-\uffef]|\/\.{0,2}(?:\/|$)/;
+
+/** Whether a node can have this path. */
+export function isValidPath(path: string): boolean {
+  if (path === '/') return true;
+  return path.startsWith('/') && path.length <= pathCharsMax && !invalid.test(path);
+}
+
+/** The path of the parent. The root is its own parent. */
+export function parentOf(path: string): string {
+  const slash = path.lastIndexOf('/');
+  return slash <= 0 ? '/' : path.slice(0, slash);
+}
+
+/** The suffix of a sequential node, as Java's `%010d` writes a signed number. */
+export function sequenceSuffix(count: number): string {
+  return count < 0 ? `-${String(-count).padStart(9, '0')}` : String(count).padStart(10, '0');
+}

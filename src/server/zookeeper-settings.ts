@@ -1,0 +1,79 @@
+/**
+ * Turns the settings for ZooKeeper's protocol into what its front end needs.
+ */
+
+import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { getHeapStatistics } from 'node:v8';
+import { QuorateError } from '../base/errors.js';
+import { ZooKeeperFront } from '../front/zookeeper/zookeeper-front.js';
+import type { ZooKeeperDeps } from '../front/zookeeper/zookeeper-ports.js';
+import { portOf } from '../wire/bytes/addresses.js';
+import type { ServerConfig } from './config.js';
+
+/** The shares of the sockets and of the heap that ZooKeeper's clients may use. The rest is for
+ * other servers, other clients and the state. */
+const socketShare = 0.9;
+const heapShare = 0.2;
+
+/** What the front end gets from the server. */
+interface Given extends Pick<ZooKeeperDeps, 'clock' | 'log' | 'meters' | 'saslUsers'> {
+  /** Most open connections of all kinds. */
+  readonly sockets: number;
+}
+
+/** Creates the front end of a server. */
+export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKeeperFront {
+  const settings = {
+    timeoutMillisMin: config.zookeeperTimeoutMin,
+    timeoutMillisMax: config.zookeeperTimeoutMax,
+    requestBytesMax: config.zookeeperRequestBytesMax,
+    connectionsMax: Math.floor(Math.min(given.sockets, 2 ** 20) * socketShare),
+    heldBytesMax: Math.floor(getHeapStatistics().heap_size_limit * heapShare),
+  };
+  const [first] = config.zookeeperListen;
+  const dataDir = resolve(config.data);
+  const clientPort = first === undefined ? config.port : portOf(first);
+  return new ZooKeeperFront(settings, {
+    ...given,
+    hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
+    randomBytes,
+    superDigest: config.zookeeperSuperDigest,
+    describe: (word) => {
+      if (word === 'conf') return { clientPort, dataDir, dataLogDir: dataDir };
+      if (word === 'mntr') return { uptime: Math.round(process.uptime() * 1000) };
+      const { platform, arch, version } = process;
+      const system = { 'os.name': platform, 'os.arch': arch, 'node.version': version };
+      return { 'host.name': hostname(), ...system };
+    },
+  });
+}
+
+/** Reads the users of SASL; null: there is no file. @throws QuorateError if it cannot be used */
+export function readSaslUsers({ zookeeperJaasFile: path }: ServerConfig): Given['saslUsers'] {
+  if (path === null) return null;
+  try {
+    const users = usersOf(readFileSync(path, 'utf8'));
+    if (users.size > 0) return users;
+    throw new Error(`${path} has no line user_NAME="PASSWORD" in a section Server { … }`);
+  } catch (error) {
+    throw new QuorateError('BAD_REQUEST', `zookeeper-jaas-file: ${(error as Error).message}`);
+  }
+}
+
+/** Finds the users in the section `Server` of a JAAS file, as ZooKeeper does. */
+export function usersOf(jaas: string): ReadonlyMap<string, string> {
+  const comment = String.raw`//.*|/\*[^]*?\*/`;
+  const option = String.raw`([\w.@$-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s;]+))`;
+  const parts = new RegExp(String.raw`${comment}|(\w+)\s*\{|${option}`, 'g');
+  const users = new Map<string, string>();
+  let section = '';
+  for (const [, opened, name, quoted, plain = ''] of jaas.matchAll(parts)) {
+    section = opened ?? section;
+    if (section !== 'Server' || !name?.startsWith('user_')) continue;
+    users.set(name.slice('user_'.length), quoted?.replace(/\\(.)/g, '$1') ?? plain);
+  }
+  return users;
+}

@@ -1,0 +1,82 @@
+/**
+ * Random writes of znodes, their reply and their rows, as they travel.
+ */
+
+import * as fc from 'fast-check';
+import type { SessionTag } from '../../src/machine/commands/session-tag.js';
+import type {
+  WriteZnodes,
+  ZnodeOp,
+  ZnodeReply,
+  ZnodeRequest,
+} from '../../src/machine/commands/znode-commands.js';
+import type { ZnodeRow } from '../../src/machine/znodes/znode-rows.js';
+import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js';
+
+const is = <const T>(value: T): fc.Arbitrary<T> => fc.constant(value);
+const few = <T>(of: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(of, { maxLength: 3 });
+
+const data = fc.option(bytes);
+const identity = { scheme: fc.oneof(line, is('world')), id: fc.oneof(line, is('anyone')) };
+const identities = few(fc.record(identity));
+const acl = few(fc.record({ permissions: fc.integer(), ...identity }));
+const expected = { path: line, version: fc.integer() };
+
+const op: fc.Arbitrary<ZnodeOp> = fc.oneof(
+  fc.record({ op: is('create'), path: line, data, acl, mode: fc.nat(255), ttlMillis: counter }),
+  fc.record({ op: is('setData'), ...expected, data }),
+  fc.record({ op: is('delete'), ...expected }),
+  fc.record({ op: is('check'), ...expected }),
+  fc.record({ op: is('setAcl'), ...expected, acl }),
+);
+
+const request: fc.Arbitrary<ZnodeRequest> = fc.oneof(
+  op,
+  fc.record({ op: is('multi'), ops: few(op) }),
+  fc.record({
+    op: is('connect'),
+    password: bytes,
+    timeoutMillis: fc.nat(),
+    lastZxid: counter,
+    identities,
+  }),
+  fc.record({ op: is('auth'), identities }),
+  fc.record({ op: is('sync') }),
+  fc.record({ op: is('close') }),
+  fc.record({ op: is('setConfig'), index: counter, data: bytes }),
+);
+
+const connection = { attachment: counter, sequence: counter };
+
+/** Every command that writes znodes. */
+export function znodeCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<WriteZnodes> {
+  const writes = few(fc.record({ session: leaseId, ...connection, request }));
+  return fc.record({ op: is('writeZnodes'), tag, isFull: fc.boolean(), writes });
+}
+
+/** Its reply. */
+export const znodeReply: fc.Arbitrary<ZnodeReply> = fc.record({
+  kind: is('znodesWritten'),
+  zxid: counter,
+  index: counter,
+  term: counter,
+});
+
+/** Every row of the tree. */
+export const znodeRow: fc.Arbitrary<ZnodeRow> = fc.oneof(
+  fc.record({ kind: is('znodeTree'), zxid: counter, configIndex: counter, nodes: counter }),
+  fc.record({ kind: is('znodeSession'), id: leaseId, password: bytes, ...connection, identities }),
+  fc.record({ kind: is('znodeAcl'), entries: acl }),
+  fc.record({
+    kind: is('znode'),
+    ...{ path: line, data, acl: fc.nat(), czxid: counter, mzxid: counter, pzxid: counter },
+    ...{ ctime: counter, mtime: counter, version: fc.integer(), aversion: fc.integer() },
+    ...{ creates: fc.integer(), owner: leaseId, isContainer: fc.boolean(), ttlMillis: counter },
+  }),
+  fc.record({
+    kind: is('znodeDeadline'),
+    id: line,
+    ttlMillis: counter,
+    endMillis: fc.option(positive),
+  }),
+);
