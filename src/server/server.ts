@@ -394,6 +394,7 @@ class RunningServer implements ServerRun {
 
   /** Releases the resources of a failed start. */
   async abandon(): Promise<void> {
+    for (const front of this.#fronts.all) front.leave();
     await this.#replica.stop().catch(() => {});
     this.#loopDelay.stop();
   }
