@@ -12,8 +12,8 @@
  *  - ZooKeeper keeps children, identities and the ephemeral nodes of a session in hash tables. So
  *    lists of names, ACLs, and the events at the end of a session are sorted.
  *  - ZooKeeper answers `auth` before earlier requests. So no request is open while one is sent.
- *  - Debian's ZooKeeper 3.8.0 has no checks of ACLs for the events of `setWatches`. So these are
- *    compared for a session that no ACL restricts.
+ *  - Debian's ZooKeeper 3.8.0 checks no ACL for `exists` and `setWatches`. So only a session that
+ *    no ACL restricts sends these.
  *  - Before 3.9, a watch replaces a persistent one of its connection on the same path, and
  *    `checkWatches` finds those of other connections. So one session has only persistent watches,
  *    and `checkWatches` is not sent.
@@ -37,7 +37,7 @@ const count = Number(process.env['COUNT'] ?? 1500);
 
 const superLogin: Request = { op: 'auth', scheme: 'digest', data: 'root:secret' };
 
-/** The sessions. The last two only watch, with persistent watches, and clean up. */
+/** The sessions. One only has persistent watches, and no ACL restricts the last one. */
 const [sessions, watcher, root] = [5, 3, 4];
 
 /** One of the two servers, with what its sessions have received. */
@@ -162,7 +162,7 @@ async function move(pair: Pair, at: number, random: RandomRequests, rng: Rng): P
 }
 
 async function step(pair: Pair, random: RandomRequests, rng: Rng): Promise<void> {
-  const [kind, at] = [rng.below(300), rng.below(watcher)];
+  const [kind, at] = [rng.below(300), random.pick([0, 1, 2, root])];
   if (kind === 0) return clean(pair, '/');
   if (kind < 12) return move(pair, rng.below(sessions), random, rng);
   if (kind < 16) {
@@ -175,7 +175,8 @@ async function step(pair: Pair, random: RandomRequests, rng: Rng): Promise<void>
     await pair.send(watcher, [{ op: 'removeWatches', path, type: 3 }]);
     return void (await pair.send(watcher, [{ op: 'addWatch', path, type }]));
   }
-  const burst = Array.from({ length: 1 + rng.below(6) }, () => random.next());
+  const drawn = Array.from({ length: 1 + rng.below(6) }, () => random.next());
+  const burst = drawn.filter(({ op }) => op !== 'exists' || at === root);
   const login = burst.find(({ op }) => op === 'auth');
   for (const { path } of await pair.send(at, login === undefined ? burst : [login])) {
     if (path !== undefined && /\d{10}$/.test(path)) random.created.unshift(path);
@@ -238,7 +239,7 @@ const script: readonly Request[] = [
   { op: 'multi', ops: [{ op: 'delete', path: '/q/c/t' }, ...['/q/c', '/q/z'].map(deletion)] },
   { op: 'multi', ops: ['/q/0000000000', '/q', `${quota}/zookeeper_stats`, quota].map(deletion) },
   { op: 'create', path: '/hidden', acl: [{ perms: 2, scheme: 'world', id: 'anyone' }] },
-  ...(['exists', 'getData', 'getAcl', 'setData'] as const).map((op) => ({ op, path: '/hidden' })),
+  ...(['getData', 'getAcl', 'setData'] as const).map((op) => ({ op, path: '/hidden' })),
   { op: 'auth', scheme: 'ip' },
   { op: 'sasl', data: '' },
   { op: 'addWatch', path: '/q', type: 2 },

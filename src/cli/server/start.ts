@@ -10,7 +10,7 @@ import { type Ending, UsageError } from '../base/faults.js';
 
 /** Adds the command. */
 export function addStart(program: Command, ending: Ending): void {
-  program
+  const start = program
     .command('start')
     .description('start a server, which creates a cluster or joins one')
     .option('-i, --id <name>', 'name of this server (default: server1)')
@@ -34,13 +34,6 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--token-ttl <ms>', 'time until an unused token expires (default: 300000)')
     .option('--bcrypt-cost <n>', 'cost of password hashes (default: 10)')
     .option('--watch-progress-notify-interval <ms>', "for etcd's watches (default: 600000)")
-    .option('--zookeeper-listen <host:port,...>', "also serve ZooKeeper's clients here: :2181")
-    .option('--zookeeper-open', "serve ZooKeeper's clients without secret or certificate")
-    .option('--zookeeper-timeout-min <ms>', 'shortest session timeout (default: 4000)')
-    .option('--zookeeper-timeout-max <ms>', 'longest session timeout (default: 40000)')
-    .option('--zookeeper-request-bytes-max <n>', 'jute.maxbuffer (default: 1048575)')
-    .option('--zookeeper-super-digest <user:hash>', 'the user that no ACL restricts')
-    .option('--zookeeper-jaas-file <file>', 'users for SASL DIGEST-MD5')
     .addOption(listed('--mode <mode>', 'not needed: all protocols are always served', modes))
     .option('--config <file>', 'YAML file with settings')
     .option('-l, --leader', 'create a cluster without searching for one')
@@ -74,6 +67,18 @@ export function addStart(program: Command, ending: Ending): void {
       const { runServer } = await import('../../server/process/run.js');
       ending.code = await runServer(givenFlags(command));
     });
+  addZooKeeperOptions(start);
+}
+
+function addZooKeeperOptions(start: Command): void {
+  start
+    .option('--zookeeper-listen <host:port,...>', "also serve ZooKeeper's clients here: :2181")
+    .option('--zookeeper-open', "serve ZooKeeper's clients without secret or certificate")
+    .option('--zookeeper-timeout-min <ms>', 'shortest session timeout (default: 4000)')
+    .option('--zookeeper-timeout-max <ms>', 'longest session timeout (default: 40000)')
+    .option('--zookeeper-request-bytes-max <n>', 'jute.maxbuffer (default: 1048575)')
+    .option('--zookeeper-super-digest <user:hash>', 'the user that no ACL restricts')
+    .option('--zookeeper-jaas-file <file>', 'users for SASL DIGEST-MD5');
 }
 
 /** An option with suggested values. server/config.ts checks the value. */

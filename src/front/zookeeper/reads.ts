@@ -122,9 +122,8 @@ function writeAcl({ out, identities }: Reader, { acl: { entries } }: Znode): voi
 }
 
 function writeIdentities({ out, identities }: Reader): void {
-  const shown = identities.filter(({ scheme }) => scheme !== 'super');
-  out.int(shown.length);
-  for (const { scheme, id } of shown) {
+  out.int(identities.length);
+  for (const { scheme, id } of identities) {
     out.string(scheme);
     out.string(scheme === 'digest' ? userOf(id) : id);
   }
