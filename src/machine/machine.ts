@@ -27,12 +27,19 @@ import { needOf } from './commands/built-commands.js';
 import type {
   ApplyMeta,
   Command,
+  PutReply,
   RecordPlace,
   Reply,
   StreamState,
   VersionCommand,
 } from './commands/commands.js';
-import { isReadOnly, type KeyResult, type RangeOp, type TxnOp } from './commands/key-commands.js';
+import {
+  isReadOnly,
+  type KeyResult,
+  type PutOp,
+  type RangeOp,
+  type TxnOp,
+} from './commands/key-commands.js';
 import { refusedWith } from './commands/refused.js';
 import type { SessionTag } from './commands/session-tag.js';
 import type { Timed } from './deadlines.js';
@@ -157,13 +164,12 @@ export class Machine {
   apply(meta: ApplyMeta, command: Command): Reply {
     this.#advance(meta);
     const { tag = null } = command as { readonly tag?: SessionTag | null };
-    if (tag === null) return this.#perform(meta, command);
+    if (tag === null) return this.#perform(meta, command, tag);
     const { sessions } = this.#parts;
     const admission = sessions.admit(tag);
     if (admission.kind === 'repeat') return admission.reply;
     if (admission.kind === 'refused') return refusedWith(meta, admission.error);
-    const denial = this.#denial(tag, command);
-    const reply = denial === null ? this.#perform(meta, command) : refusedWith(meta, denial);
+    const reply = this.#perform(meta, command, tag);
     // An error is stored like any reply: it uses up the sequence, and a repeat must get it too.
     sessions.store(tag, reply);
     return reply;
@@ -403,13 +409,19 @@ export class Machine {
   }
 
   /** Permissions count as they are at the command's place in the log, not when it was sent. */
-  #denial({ session }: SessionTag, command: Command): ErrorInfo | null {
+  #denial({ session }: SessionTag, command: Command | PutOp): ErrorInfo | null {
     const { auth, sessions } = this.#parts;
     const caller = auth.state.tokenKey === null ? null : sessions.callerOf(session);
     return caller === null ? null : auth.denial(caller, needOf(command));
   }
 
-  #perform(meta: ApplyMeta, command: Command): Reply {
+  #perform(meta: ApplyMeta, command: Command | PutOp, tag: SessionTag | null): Reply {
+    if (command.op === 'putEach') {
+      const replies = command.puts.map((put) => this.#perform(meta, put, tag) as PutReply);
+      return { kind: 'putEach', replies, index: meta.index, term: meta.term };
+    }
+    const denial = tag === null ? null : this.#denial(tag, command);
+    if (denial !== null) return refusedWith(meta, denial);
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     return part.apply(meta, command as never);
   }

@@ -9,10 +9,12 @@ import * as assert from 'uvu/assert';
 import type { ErrorCode } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { ServerSession } from '../../src/front/base/server-session.js';
+import type { Order } from '../../src/machine/commands/built-commands.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import type { CommandOutcome, Outcome } from '../../src/replica/api.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
+import { text } from '../machine/fixtures.js';
 import { foundingMembers } from '../raft/checker.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { sample } from '../soak.js';
@@ -187,9 +189,38 @@ test('more writes than the machine stores replies for wait, and too many bytes a
   many.run(0);
   assert.equal([[...new Set(codesOf(many))], many.mostUnderWay], [['ok'], 2048]);
   const large = new World(1, [], 0);
-  for (let count = 0; count < 33; count++) large.write(2 * 1024 * 1024 - 100);
+  for (let count = 0; count < 33; count++) large.write(2 * 1024 * 1024 - 2000);
   large.run(0);
   assert.equal(codesOf(large).slice(-2), ['ok', 'OVERLOADED']);
+});
+
+test('the small puts of a turn share entries, but keep their order and their own outcomes', () => {
+  const world = new World(1, [], 0);
+  const outcomes: (number | string)[] = [];
+  const entries = new Set<number>();
+  const put = { op: 'put', key: text('k'), value: text('v'), lease: 0, prevKv: false } as const;
+  const write = (order: Order): void => {
+    world.session.execute(order, (outcome) => {
+      if (!outcome.ok) outcomes.push(outcome.error.code);
+      else if ('revision' in outcome.value) outcomes.push(outcome.value.revision);
+      if (outcome.ok) entries.add(outcome.value.index);
+    });
+  };
+  write(put);
+  write({ ...put, lease: 7 });
+  write({ ...put, key: text('') });
+  write(put);
+  write({ op: 'deleteRange', key: put.key, end: null, prevKv: false });
+  for (let count = 0; count < 130; count++) write(put);
+  world.clock.settle();
+  world.run(0);
+  const rest = Array.from({ length: 130 }, (_, at) => 5 + at);
+  assert.equal(outcomes, [2, 'LEASE_NOT_FOUND', 'BAD_REQUEST', 3, 4, ...rest]);
+  assert.is(entries.size, 4);
+  write(put);
+  assert.not(world.session.isIdle);
+  world.session.stop();
+  assert.is(outcomes.at(-1), 'STOPPING');
 });
 
 test('a stop answers all writes', () => {

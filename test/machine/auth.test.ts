@@ -124,6 +124,15 @@ test('a command needs the permissions at its place in the log', () => {
   assert.is(outcome(bench.put('a', '2')), 'put', 'a command without a caller');
 });
 
+test('of puts that share an entry, only those without a permission are refused', () => {
+  const bench = new Users({ access: 'write', ...range('a', 'c') }).enable();
+  const { index: session } = bench.apply({ op: 'registerCaller', caller: bench.ann });
+  const tag = { session, sequence: 1, acknowledgedBelow: 1 };
+  const reply = bench.apply({ op: 'putEach', tag, puts: [put('a'), put('c'), put('b')] });
+  const outcomes = reply.kind === 'putEach' ? reply.replies.map(outcome) : [];
+  assert.equal(outcomes, ['put', 'PERMISSION_DENIED', 'put']);
+});
+
 test('a user needs a permission for every part of a command, and root for all others', () => {
   const bench = new Users({ access: 'write', ...range('w') }, { access: 'read', ...range('r') });
   const ann = bench.enable().session(bench.ann);

@@ -12,6 +12,33 @@ const etcdTest = 'etcd/etcd-front.test.ts';
 /** Rules of these front ends, each broken. */
 export const frontMutants: readonly Mutant[] = [
   {
+    name: 'gathered-puts-overtaken',
+    traps: [],
+    file: 'src/front/base/gathered-puts.ts',
+    from: 'this.flush();\n      return this.#execute(order, answer);',
+    to: 'return this.#execute(order, answer);',
+    killer: { file: sessionTest, test: 'keep their order' },
+    why: 'a delete is applied before the put that came before it',
+  },
+  {
+    name: 'gathered-puts-share-a-reply',
+    traps: [],
+    file: 'src/front/base/gathered-puts.ts',
+    from: '(answers[at] as WriteAnswer)',
+    to: '(answers[answers.length - 1 - at] as WriteAnswer)',
+    killer: { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' },
+    why: 'a client gets the revision of another put',
+  },
+  {
+    name: 'gathered-puts-unchecked',
+    traps: [],
+    file: 'src/machine/machine.ts',
+    from: 'this.#perform(meta, put, tag)',
+    to: 'this.#perform(meta, put, null)',
+    killer: { file: 'machine/auth.test.ts', test: 'share an entry' },
+    why: 'a user writes after the permission was revoked',
+  },
+  {
     name: 'doubtful-write-renumbered',
     traps: [],
     file: session,

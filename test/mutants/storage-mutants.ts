@@ -127,7 +127,7 @@ export const storageMutants: readonly Mutant[] = [
     traps: [],
     file: 'src/machine/machine.ts',
     from: "if (admission.kind === 'repeat') return admission.reply;",
-    to: "if (admission.kind === 'repeat') return this.#perform(meta, command);",
+    to: "if (admission.kind === 'repeat') return this.#perform(meta, command, tag);",
     killer: { file: 'machine/sessions.test.ts', test: 'a repeat' },
     why: 'a retry appends twice',
   },

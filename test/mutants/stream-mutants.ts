@@ -69,10 +69,10 @@ export const streamMutants: readonly Mutant[] = [
     name: 'repeat-judged-anew',
     traps: [],
     file: 'src/machine/machine.ts',
-    from: '    if (tag === null) return this.#perform(meta, command);\n',
+    from: '    if (tag === null) return this.#perform(meta, command, tag);\n',
     to:
       '    if (tag === null || command.op === "changeStream" || "conditions" in command) {\n' +
-      '      return this.#perform(meta, command);\n    }\n',
+      '      return this.#perform(meta, command, tag);\n    }\n',
     killer: { file: validateTest, test: 'a repeat under its session' },
     why: 'an append that was done is told to have been refused, for the record that it is itself',
   },

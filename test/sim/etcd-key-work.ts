@@ -47,7 +47,8 @@ export class EtcdKeyWork {
     const { rng, world } = this.#client;
     const key = world.history.key(rng.below(world.swarm.workload.keys));
     const kind = rng.below(13);
-    if (kind < 3) this.#put(key);
+    if (kind < 2) this.#put(key);
+    else if (kind < 3) for (let count = 0; count < 3; count++) this.#put(key);
     else if (kind < 5) this.#update(key);
     else if (kind < 6) this.#delete(key);
     else if (kind < 8) this.#get(key);

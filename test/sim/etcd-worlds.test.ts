@@ -52,6 +52,7 @@ test('clients of etcd get what they are promised, while servers fail', async () 
     'etcd watch resumed',
     'etcd watch overtaken by a compaction',
     'etcd lock passed on',
+    'puts shared an entry',
     'session command repeated',
     'lease expired',
   ] as const;

@@ -134,6 +134,7 @@ export class MachineChecker {
     const { retentionTrims } = model;
     const word = model.apply(meta, command);
     if (command !== null) this.#validate(meta, command);
+    if (command?.op === 'putEach') this.#marks.hit('puts shared an entry');
     if (model.retentionTrims > retentionTrims) this.#marks.hit('retention trimmed a stream');
     return word;
   }

@@ -20,6 +20,7 @@ import type {
   AppendOp,
   Claim,
   KeyCommand,
+  PutEach,
   WriteOp,
 } from '../../src/machine/commands/key-commands.js';
 import type {
@@ -69,6 +70,7 @@ type OnceCommand =
   | Append
   | ChangeStream
   | KeyCommand
+  | PutEach
   | GrantLease
   | RevokeLease
   | GroupCommand
@@ -90,6 +92,8 @@ export function replyWord(reply: Reply): string {
       const { revision, index, term } = reply;
       return `${JSON.stringify(writeResult(reply))} ${revision} ${index} ${term}`;
     }
+    case 'putEach':
+      return reply.replies.map(replyWord).join('; ');
     case 'compacted':
       return `compacted ${reply.revision} ${reply.index} ${reply.term}`;
     case 'policySet':
@@ -187,7 +191,9 @@ export class MachineModel {
     this.#millis = timeMillis;
     const word = command === null ? null : this.#reply(index, term, command);
     this.#revisionAt[index] = this.revision;
-    if (this.revision > (this.#revisionAt[index - 1] ?? 1)) this.#madeBy[this.revision] = index;
+    for (let made = this.revisionAt(index - 1) + 1; made <= this.revision; made++) {
+      this.#madeBy[made] = index;
+    }
     return word;
   }
 
@@ -282,6 +288,9 @@ export class MachineModel {
       const outcome = this.groups.consume(index, command);
       if ('done' in outcome) return `${outcome.done} ${index} ${term}`;
       return `refused ${outcome.refused} ${index} `;
+    }
+    if (command.op === 'putEach') {
+      return command.puts.map((put) => this.#write(index, term, put)).join('; ');
     }
     if (command.op === 'writeOnce') return this.#writeOnce(index, term, command);
     if (command.op === 'changeStream') return this.#changeStream(index, term, command);

@@ -104,6 +104,7 @@ export const markNames = [
   'etcd watch resumed',
   'etcd watch overtaken by a compaction',
   'etcd lock passed on',
+  'puts shared an entry',
 ] as const;
 
 /** The name of a mark. */

@@ -14,7 +14,7 @@ import type { ControlMessage, ForwardMessage } from '../../src/wire/peer/peer-me
 import { authCommand, authReply } from './auth-arbitraries.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
 import { groupCommand, groupReply } from './group-arbitraries.js';
-import { keyCommandOp, keyCommandResult } from './key-arbitraries.js';
+import { keyCommandOp, keyCommandResult, put, putResult } from './key-arbitraries.js';
 import { leaseCommand, leaseReply } from './lease-arbitraries.js';
 import { plan, why } from './report-arbitraries.js';
 import { streamState } from './stream-arbitraries.js';
@@ -36,6 +36,11 @@ export const error: fc.Arbitrary<ErrorInfo> = fc.record(
 
 const place = { index: counter, term: counter };
 
+const refusal = fc.record({ kind: fc.constant('refused' as const), error, ...place });
+const putReply = fc
+  .tuple(putResult, fc.record({ revision: counter, ...place }))
+  .map(([result, where]) => ({ ...result, ...where }));
+
 /** Every kind of reply. */
 export const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant('session' as const), session: counter, ...place }),
@@ -51,13 +56,18 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc
     .record({ result: keyCommandResult, where: fc.record({ revision: counter, ...place }) })
     .map(({ result, where }) => ({ ...result, ...where })),
+  fc.record({
+    kind: fc.constant('putEach' as const),
+    replies: fc.array(fc.oneof(putReply, refusal), { maxLength: 3 }),
+    ...place,
+  }),
   fc.record({ kind: fc.constant('compacted' as const), revision: counter, ...place }),
   fc.record({ kind: fc.constant('streamChanged' as const), state: streamState, ...place }),
   leaseReply,
   znodeReply,
   groupReply,
   authReply,
-  fc.record({ kind: fc.constant('refused' as const), error, ...place }),
+  refusal,
 );
 
 const tag: fc.Arbitrary<SessionTag | null> = fc.option(
@@ -82,6 +92,14 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
   fc.constant({ op: 'registerSession' } as const),
   fc.record({ op: fc.constant('closeSession' as const), session: counter }),
   groupCommand(tag),
+  fc.record({
+    op: fc.constant('putEach' as const),
+    tag,
+    puts: fc.array(
+      put.map((op) => ({ ...op, prevKv: false })),
+      { maxLength: 3 },
+    ),
+  }),
   authCommand(tag),
   fc.record({
     op: fc.constant('writeOnce' as const),

@@ -26,7 +26,8 @@ import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js'
 export const range: fc.Arbitrary<KeyRange> = fc.record({ key: bytes, end: fc.option(bytes) });
 const bound = fc.oneof(fc.constant(0), counter);
 
-const put: fc.Arbitrary<PutOp> = fc.record(
+/** A put with any options. */
+export const put: fc.Arbitrary<PutOp> = fc.record(
   {
     op: fc.constant('put' as const),
     key: bytes,
@@ -164,7 +165,8 @@ export const pair: fc.Arbitrary<KeyValue> = fc.record({
 
 const pairs = fc.array(pair, { maxLength: 3 });
 
-const putResult = fc.record({
+/** The result of a put. */
+export const putResult = fc.record({
   kind: fc.constant('put' as const),
   createRevision: counter,
   version: counter,

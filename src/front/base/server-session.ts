@@ -20,6 +20,7 @@ import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand, encodeCommand, retag } from '../../wire/log/command-codec.js';
+import { GatheredPuts, type WriteAnswer, withoutRefusal } from './gathered-puts.js';
 
 /** How long a write is repeated, milliseconds. etcd gives up after the same time. */
 const patienceMillis = 7000;
@@ -30,9 +31,9 @@ const pauseMillis = 5;
 /** Most writes under way: half of the replies that the machine stores for a session. */
 const sentMax = 2048;
 
-/** Most writes that wait behind these, and most bytes of all writes together. */
-const waitingMax = 65_536;
+/** Most bytes of all open writes. Each counts with `callBytes` more, for the call that waits. */
 const bytesMax = 64 * 1024 * 1024;
+const callBytes = 1024;
 
 /** Errors of the replica that soon pass. A leader that hands over its role reports OVERLOADED. */
 const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
@@ -63,11 +64,10 @@ const overloaded: ErrorInfo = {
 
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
 
-/** Receives the reply of a command. A refusal by the machine is an error, too. */
-export type WriteAnswer = (outcome: Outcome<Reply>) => void;
-
 interface Write {
   bytes: Uint8Array;
+  /** What it counts towards `bytesMax`. */
+  readonly weight: number;
   /** Null: it has been answered. */
   answer: WriteAnswer | null;
   readonly deadline: number;
@@ -95,6 +95,7 @@ export class ServerSession {
   readonly #waiting = new Queue<Write>();
   /** By sequence, from the first one that is not known to be applied. */
   readonly #sent = new Queue<Write>();
+  readonly #gathered: GatheredPuts;
   #bytes = 0;
   #underWay = 0;
   #isPaused = false;
@@ -110,6 +111,7 @@ export class ServerSession {
     this.#origin = of?.origin ?? this;
     this.#replica = replica;
     this.#clock = clock;
+    this.#gathered = new GatheredPuts(clock, (order, answer) => this.#enqueue(order, answer));
   }
 
   /** Makes another session, whose writes need the permissions of a caller. Stop it separately. */
@@ -119,21 +121,24 @@ export class ServerSession {
 
   /** Whether all writes are answered. */
   get isIdle(): boolean {
-    return this.#bytes === 0;
+    return this.#bytes === 0 && this.#gathered.isEmpty;
   }
 
   /** Applies a write once. `answer` is called once, perhaps within this call. */
   execute(order: Order, answer: WriteAnswer): void {
+    this.#gathered.add(order, answer);
+  }
+
+  #enqueue(order: Order, answer: WriteAnswer): void {
     const bytes = encoded(withTag(order));
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
-    if (this.#waiting.length >= waitingMax || this.#bytes + bytes.length > bytesMax) {
-      return answer({ ok: false, error: overloaded });
-    }
-    this.#bytes += bytes.length;
+    const weight = bytes.length + callBytes * (order.op === 'putEach' ? order.puts.length : 1);
+    if (this.#bytes + weight > bytesMax) return answer({ ok: false, error: overloaded });
+    this.#bytes += weight;
     const deadline = this.#clock.monotonicMillis() + patienceMillis;
     const state = { sequence: 0, isInDoubt: false, isApplied: false };
-    this.#waiting.push({ bytes, answer, deadline, ...state });
+    this.#waiting.push({ bytes, weight, answer, deadline, ...state });
     this.#pump();
   }
 
@@ -158,6 +163,7 @@ export class ServerSession {
   /** Fails all open writes, and sends nothing more. */
   stop(): void {
     this.#isStopped = true;
+    this.#gathered.flush();
     for (const write of this.#sent.drain()) this.#fail(write, inDoubt);
     for (const write of this.#waiting.drain()) this.#fail(write, stopping);
   }
@@ -264,7 +270,7 @@ export class ServerSession {
     const { answer } = write;
     if (answer === null) return;
     write.answer = null;
-    this.#bytes -= write.bytes.length;
+    this.#bytes -= write.weight;
     answer(outcome);
   }
 }
@@ -280,11 +286,6 @@ function encoded(command: Command): Uint8Array | ErrorInfo {
     if (!(error instanceof WireError)) throw error;
     return { code: 'TOO_LARGE', message: error.message };
   }
-}
-
-function withoutRefusal(outcome: CommandOutcome): Outcome<Reply> {
-  if (!outcome.ok || outcome.value.kind !== 'refused') return outcome;
-  return { ok: false, error: outcome.value.error };
 }
 
 /** The error for writes that were never sent, because no session could be opened. */

@@ -46,6 +46,9 @@ export function commandFault(bytes: Uint8Array, recordBytesMax: number): ErrorIn
 
 /** The size of the largest record or value. */
 function largestPart(command: Command): number {
+  if (command.op === 'putEach') {
+    return Math.max(0, ...command.puts.map(({ value }) => value?.length ?? 0));
+  }
   const write = command.op === 'writeOnce' ? command.write : command;
   if (write.op !== 'put' && write.op !== 'txn' && write.op !== 'append') return 0;
   let largest = 0;

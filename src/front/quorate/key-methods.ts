@@ -25,7 +25,7 @@ import type {
   PutResult,
 } from '../../machine/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
-import type { WriteAnswer } from '../base/server-session.js';
+import type { WriteAnswer } from '../base/gathered-puts.js';
 import type { Backend } from '../grpc/api.js';
 import { sessionOf } from '../grpc/guarded-calls.js';
 import {

@@ -12,6 +12,7 @@ import type {
   AppendOp,
   DeleteRangeResult,
   KeyCommand,
+  PutEach,
   PutResult,
   TxnResult,
   WriteOp,
@@ -163,6 +164,7 @@ export type Command =
   | SessionCommand
   | StreamCommand
   | KeyCommand
+  | PutEach
   | LeaseCommand
   | GroupCommand
   | WriteOnce
@@ -197,10 +199,18 @@ export type StreamReply =
   /** `state`: the state right after the change. */
   | ({ readonly kind: 'streamChanged'; readonly state: StreamState } & Done);
 
+/** The reply to a command that was refused. */
+type Refusal = { readonly kind: 'refused'; readonly error: ErrorInfo } & Done;
+
+/** The reply to a put. */
+export type PutReply = (PutResult & { readonly revision: number } & Done) | Refusal;
+
 /** Replies to `KeyCommand`. */
 export type KeyReply =
   /** `revision`: that of this change, or the store's current one if nothing changed. */
   | ((PutResult | AddResult | DeleteRangeResult | TxnResult) & { readonly revision: number } & Done)
+  /** The reply of each put, in their order. */
+  | ({ readonly kind: 'putEach'; readonly replies: readonly PutReply[] } & Done)
   /** `revision`: the oldest one that can still be read. */
   | ({ readonly kind: 'compacted'; readonly revision: number } & Done);
 
@@ -220,7 +230,7 @@ export type Reply =
   | ZnodeReply
   | ({ readonly kind: 'policySet' } & Done)
   | VersionReply
-  | ({ readonly kind: 'refused'; readonly error: ErrorInfo } & Done);
+  | Refusal;
 
 /** The place of a record in the log: it is record number `offset`, from 0, of entry `index`. */
 export interface RecordPlace {

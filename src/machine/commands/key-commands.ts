@@ -190,6 +190,19 @@ export interface SkipRevisionsOp {
   readonly revision: number;
 }
 
+/** Most puts of a `PutEach`. */
+export const putsTogetherMax = 128;
+
+/**
+ * Puts that only share a log entry. Each has its own revision, and succeeds or fails by itself.
+ * None may ask for the previous value, so the reply is small. Reply: `putEach`.
+ */
+export interface PutEach {
+  readonly op: 'putEach';
+  readonly tag: SessionTag | null;
+  readonly puts: readonly PutOp[];
+}
+
 /** Operations that are also commands. */
 export type KeyCommand = (
   | PutOp

@@ -32,9 +32,10 @@ import {
   type Variants,
   word,
 } from '../../wire/bytes/format.js';
+import { error } from '../../wire/bytes/refusal-format.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
-import type { KeyReply } from '../commands/commands.js';
+import type { KeyReply, PutReply } from '../commands/commands.js';
 import type {
   AcknowledgeOp,
   AddOp,
@@ -48,13 +49,14 @@ import type {
   KeyRange,
   KeyResult,
   KeyValue,
+  PutEach,
   PutOp,
   RangeOp,
   SortTarget,
   TxnOp,
   WriteOp,
 } from '../commands/key-commands.js';
-import { leavesOf } from '../commands/key-commands.js';
+import { leavesOf, putsTogetherMax } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
 import { type KeyRow, valuePartBytesMax } from '../snapshot/state-rows.js';
 
@@ -283,7 +285,17 @@ function tagged<Op extends object>(of: Format<Op>): Format<Op & { tag: SessionTa
   };
 }
 
-const commands: CommandFormats<KeyCommand> = {
+const putOfMany: Format<PutOp> = {
+  write: put.write,
+  read: (reader) => {
+    const op = put.read(reader) as Omit<PutOp, 'op'> & { op: 'put' };
+    if (op.prevKv) throw new WireError('one of several puts asks for the previous value');
+    op.op = 'put';
+    return op;
+  },
+};
+
+const commands: CommandFormats<KeyCommand | PutEach> = {
   put: {
     code: 9,
     weight: 'adds',
@@ -295,6 +307,11 @@ const commands: CommandFormats<KeyCommand> = {
       (lease ? 8 : 0) +
       (ttlMillis ? 8 : 0),
     body: tagged(put),
+  },
+  putEach: {
+    code: 16,
+    weight: 'adds',
+    body: record({ tag: sessionTag, puts: list(u16, putOfMany, putsTogetherMax, 'puts') }),
   },
   add: { code: 14, weight: 'adds', body: tagged(add) },
   deleteRange: { code: 10, weight: 'frees', body: tagged(deletion) },
@@ -364,9 +381,7 @@ export const keyResult: Format<KeyResult> = union<KeyResult, 'kind'>(
   'a result',
 );
 
-type PutReply = Extract<KeyReply, { readonly kind: 'put' }>;
-
-const putReply: Format<Omit<PutReply, 'kind'>> = {
+const putReply: Format<Omit<Extract<PutReply, { readonly kind: 'put' }>, 'kind'>> = {
   write: (writer, reply) => {
     writer.u64(reply.index);
     writer.u64(reply.term);
@@ -389,8 +404,15 @@ const putReply: Format<Omit<PutReply, 'kind'>> = {
 
 const done = { ...place, revision: u64 };
 
-const replies: Variants<KeyReply, 'kind'> = {
+const putReplies: Variants<PutReply, 'kind'> = {
   put: { code: 9, body: putReply },
+  refused: { code: 6, body: record({ ...place, error }) },
+};
+const eachReply = list(u16, union('kind', putReplies, 'a reply'), putsTogetherMax, 'replies');
+
+const replies: Variants<KeyReply, 'kind'> = {
+  put: putReplies.put,
+  putEach: { code: 16, body: record({ ...place, replies: eachReply }) },
   deleted: { code: 10, body: record({ ...done, ...deletedFields }) },
   txn: { code: 12, body: record({ ...done, ...txnFields }) },
   compacted: { code: 13, body: record(done) },

@@ -298,6 +298,8 @@ export function replyBytes(reply: Reply): number {
     case 'deleted':
     case 'txn':
       return resultBytes(reply);
+    case 'putEach':
+      return 64 * reply.replies.length;
     case 'delivered':
       return 8 * reply.seqs.length;
     default:

@@ -22,9 +22,8 @@ import { ByteWriter } from '../bytes/byte-writer.js';
 import { bodyReader } from '../bytes/format.js';
 import { WireError } from '../bytes/wire-error.js';
 
-/** op, version, flag of the tag; and the tag itself. */
+/** op, version, and the flag of the tag. */
 const headBytes = 3;
-const tagBytes = 24;
 
 const two32 = 0x1_0000_0000;
 
@@ -105,10 +104,17 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
 /** Replaces the tag in the bytes of a command that has one. */
 export function retag(command: Uint8Array, tag: SessionTag): void {
   assert(command[headBytes - 1] === 1, 'only a command with a tag can have another');
-  const view = new DataView(command.buffer, command.byteOffset + headBytes, tagBytes);
-  for (const [i, value] of [tag.session, tag.sequence, tag.acknowledgedBelow].entries()) {
-    view.setUint32(8 * i, value % two32, true);
-    view.setUint32(8 * i + 4, Math.floor(value / two32), true);
+  writeU64(command, headBytes, tag.session);
+  writeU64(command, headBytes + 8, tag.sequence);
+  writeU64(command, headBytes + 16, tag.acknowledgedBelow);
+}
+
+/** Not by a DataView, which takes longer to make than this takes. */
+function writeU64(bytes: Uint8Array, at: number, value: number): void {
+  const high = Math.floor(value / two32);
+  for (let i = 0; i < 4; i++) {
+    bytes[at + i] = value >>> (8 * i);
+    bytes[at + 4 + i] = high >>> (8 * i);
   }
 }
 
