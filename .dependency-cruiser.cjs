@@ -154,8 +154,8 @@ const table = [
     from: 'server/',
     files: ['(?!client/|cli/|index\\.ts)'],
     node: ['[a-z0-9_/]+'],
-    // it-pipe: a backup on its way into its file.
-    packages: ['pino', 'pino-pretty', 'yaml', 'it-pipe'],
+    // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
+    packages: ['pino', 'pino-pretty', 'yaml', 'it-pipe', 'sorted-btree'],
   },
   {
     name: 'cli',

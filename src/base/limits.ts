@@ -12,8 +12,8 @@ export const commandBytesMax = 4 * 1024 * 1024;
 /** Largest frame on a network stream and in the write-ahead log, bytes. */
 export const frameBytesMax = 8 * 1024 * 1024;
 
-/** Largest key of the key-value store, bytes. */
-export const keyBytesMax = 4096;
+/** Largest key of the key-value store, bytes: more than a request of etcd has by default. */
+export const keyBytesMax = commandBytesMax / 2;
 
 /** Most keys in one answer to a range. */
 export const keysAnsweredMax = 10_000;
@@ -21,15 +21,12 @@ export const keysAnsweredMax = 10_000;
 /** Most bytes of keys and values in one answer. The largest possible pair fits in. */
 export const keyAnswerBytesMax = commandBytesMax + 64 * 1024;
 
-/** Most comparisons, and most operations in each branch, of a transaction (etcd's default). For a
- * nested one, subtract the longest list of each transaction around it. */
-export const txnOpsMax = 128;
-
 /** Most operations and comparisons of a transaction in total, including nested ones. */
-export const txnOpsTotalMax = 4096;
+export const txnOpsMax = 16_384;
 
-/** Most bytes of the history of keys. Above it, the oldest part is compacted. */
-export const keyHistoryBytesMax = 64 * 1024 * 1024;
+/** The policy setting for the most memory that the history of keys takes, MiB. Above it, the oldest
+ * part is compacted. */
+export const keyHistorySetting = { name: 'history-mib', initial: 64, least: 1, most: 1_000_000 };
 
 /** Most records in one append command. */
 export const batchRecordsMax = 10_000;
@@ -44,7 +41,7 @@ export const recordKeyBytesMax = 255;
 export const idempotencyTextBytesMax = 255;
 
 /** Longest idempotency key, with the name of the stream or key that it belongs to, bytes. */
-export const idempotencyKeyBytesMax = keyBytesMax + 512;
+export const idempotencyKeyBytesMax = 4096 + 512;
 
 /** How long an idempotency key is kept, unless its write states a time, milliseconds. */
 export const idempotencyMillisDefault = 24 * 3_600_000;

@@ -13,6 +13,7 @@ import {
   sessionFormat,
   versionFormat,
 } from './cluster/cluster-format.js';
+import { alarmFormat, listingFormat } from './cluster/etcd-format.js';
 import type { HasStream } from './command-format.js';
 import { type CommandFormat, type CommandWeight, place, type RowFormat } from './command-format.js';
 import type { Command, Reply } from './commands/commands.js';
@@ -35,6 +36,8 @@ const keptReply = { code: 8, place: 'among', body: record({ reply: anyReply }) }
 const formats = {
   policy: policyFormat,
   members: memberFormat,
+  listings: listingFormat,
+  alarms: alarmFormat,
   leases: leaseFormat,
   keys: keyFormat,
   sessions: { ...sessionFormat, rows: { ...sessionFormat.rows, reply: keptReply } },

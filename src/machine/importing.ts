@@ -47,7 +47,7 @@ export class MachineImporting {
   }
 
   /** Adds the next change. A deletion has version 0. */
-  change(pair: KeyValue): void {
+  change(pair: KeyValue & { readonly subRevision: number }): void {
     const from = this.#parts.store.replay(byteText(pair.key), pair, pair.value);
     this.#completeFrom = Math.max(this.#completeFrom, from);
   }

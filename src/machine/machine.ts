@@ -20,10 +20,13 @@ import type {
   Term,
 } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
+import { Alarms } from './cluster/alarms.js';
+import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
 import type { AuthBook } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
+import type { Alarm, Listings } from './commands/cluster-commands.js';
 import type {
   ApplyMeta,
   Command,
@@ -47,9 +50,10 @@ import { type Kind, kindOf, kinds } from './formats.js';
 import { Groups } from './groups/groups.js';
 import { Idempotency } from './idempotency/idempotency.js';
 import type { ChangeBook } from './keys/key-history.js';
-import type { RetainedKeys } from './keys/key-rows.js';
+import type { FrozenKeys } from './keys/key-rows.js';
 import { KeyScan } from './keys/key-scan.js';
 import { KeyTransactions } from './keys/key-transaction.js';
+import { keyOpFault } from './keys/key-validation.js';
 import { KeyValues } from './keys/key-values.js';
 import { type LeaseBook, Leases } from './leases/leases.js';
 import { numbersBehind } from './new-cluster.js';
@@ -95,8 +99,10 @@ class VersionActive implements StatePart<VersionCommand> {
 export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly policy = new PolicySettings();
   readonly members = new Members();
+  readonly listings = new MemberListings();
+  readonly alarms = new Alarms();
   readonly leases: Leases = new Leases(this);
-  readonly store: KeyValues = new KeyValues(this.leases);
+  readonly store: KeyValues = new KeyValues(this.leases, this.policy);
   readonly keys: KeyTransactions = new KeyTransactions(this.store, this);
   readonly sessions = new Sessions();
   readonly streams: Streams = new Streams(this);
@@ -305,9 +311,9 @@ export class Machine {
     return this.#parts.store;
   }
 
-  /** All versions of keys. Apply no entry while you read them. */
-  get retainedKeys(): RetainedKeys {
-    return this.#parts.store;
+  /** Returns all versions of keys at this moment. The call itself is cheap. */
+  freezeKeys(): FrozenKeys {
+    return this.#parts.store.freeze();
   }
 
   /** The leases, read-only. */
@@ -335,6 +341,11 @@ export class Machine {
     return this.#parts.store.historyBytes;
   }
 
+  /** The limit of `keyHistoryBytes`. */
+  get keyHistoryBytesMax(): number {
+    return this.#parts.store.historyBytesMax;
+  }
+
   /** Number of streams. */
   get streamCount(): number {
     return this.#parts.streams.size;
@@ -348,6 +359,16 @@ export class Machine {
   /** Members of the newest applied configuration, by ascending id. */
   members(): readonly MemberInfo[] {
     return this.#parts.members.members;
+  }
+
+  /** How etcd's clients see the members; a new object after every change. */
+  get listings(): Listings {
+    return this.#parts.listings.state;
+  }
+
+  /** The alarms that an operator has raised. */
+  get alarms(): readonly Alarm[] {
+    return this.#parts.alarms.raised;
   }
 
   /** All former members. */
@@ -422,6 +443,11 @@ export class Machine {
     }
     const denial = tag === null ? null : this.#denial(tag, command);
     if (denial !== null) return refusedWith(meta, denial);
+    const alarm = this.#parts.alarms.fault(command);
+    if (alarm !== null) {
+      // What is wrong with a transaction itself is reported first, as in etcd.
+      return refusedWith(meta, (command.op === 'txn' && keyOpFault(command)) || alarm);
+    }
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     return part.apply(meta, command as never);
   }

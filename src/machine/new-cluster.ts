@@ -62,6 +62,8 @@ export function* rowsForNewCluster(
       case 'tombstone':
       case 'history':
       case 'caller':
+      case 'listings':
+      case 'alarm':
       case 'session':
       case 'reply':
         break;

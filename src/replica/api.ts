@@ -12,6 +12,7 @@ import type { AuthBook } from '../machine/commands/auth-commands.js';
 import type { Reply, StreamState } from '../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
 import type { RangeOp, RangeResult, TxnOp, TxnResult } from '../machine/commands/key-commands.js';
+import type { Machine } from '../machine/machine.js';
 import type { ZnodeBook } from '../machine/znodes/znodes.js';
 import type { Index, MemberId, Term } from '../raft/types.js';
 import type {
@@ -160,6 +161,12 @@ export interface ReplicaDetails {
   }[];
 }
 
+/** What front ends may read of the applied state at once. */
+export type StateView = Pick<
+  Machine,
+  'revision' | 'keyChanges' | 'freezeKeys' | 'leases' | 'alarms' | 'listings' | 'policy'
+>;
+
 /** The replica as front ends see it. */
 export interface ReplicaApi {
   /** The id of this server's cluster; null while it is in none. */
@@ -175,6 +182,9 @@ export interface ReplicaApi {
   readonly znodes: ZnodeBook | null;
   /** Whether the state has reached this server's memory limit. */
   readonly isStateFull: boolean;
+  /** The state that this server has applied; null while it is in no cluster. Do not keep it: a
+   * snapshot replaces it. */
+  readonly state: StateView | null;
   /** The first message to a client. */
   welcome(): Welcome;
   /**

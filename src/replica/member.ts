@@ -11,7 +11,7 @@
 
 import type { Clock } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
-import { keyHistoryBytesMax, leasesMax } from '../base/limits.js';
+import { leasesMax } from '../base/limits.js';
 import type { Log } from '../base/log.js';
 import type { Rng } from '../base/rng.js';
 import type { Usage } from '../base/usage.js';
@@ -308,7 +308,7 @@ export class Member {
       usage('uncommitted', 'bytes', core.status().uncommittedBytes, uncommittedBytesMax),
       usage('sessions', 'items', machine.sessionCount, sessionsMax),
       usage('leases', 'items', machine.leases.size, leasesMax),
-      usage('key-history', 'bytes', machine.keyHistoryBytes, keyHistoryBytesMax),
+      usage('key-history', 'bytes', machine.keyHistoryBytes, machine.keyHistoryBytesMax),
     ];
   }
 

@@ -521,6 +521,10 @@ export class Replica implements ReplicaApi, UsageSource {
     return this.#member?.quota.isFull === true;
   }
 
+  get state(): ReplicaApi['state'] {
+    return this.#member?.machine ?? null;
+  }
+
   welcome(): Welcome {
     const { name: server, clusterName: cluster } = this.#peers.self;
     const replaces = this.#member?.core.status().configuration.replaces ?? [];

@@ -8,7 +8,14 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { unknownOption } from '../base/arguments.js';
-import { commandBytesMax, recordBytesMaxDefault } from '../base/limits.js';
+import {
+  commandBytesMax,
+  keyHistorySetting,
+  recordBytesMaxDefault,
+  txnOpsMax,
+} from '../base/limits.js';
+import { addressOf } from '../front/etcd/listed-members.js';
+import { listingLimits } from '../machine/commands/cluster-commands.js';
 import { type NetworkSecret, parseSecret } from '../transport/gate/network-secret.js';
 import { addressesMax } from '../wire/bytes/address-list.js';
 import {
@@ -79,6 +86,21 @@ export interface ServerConfig {
   readonly bcryptCost: number;
   /** Time between progress reports for etcd's watches that ask for them. @default 600,000 */
   readonly watchProgressNotifyInterval: number;
+  /** The URLs that etcd's MemberList shows. @default none: from `etcdListen` and `advertise` */
+  readonly advertiseClientUrls: readonly string[];
+  readonly advertisePeerUrls: readonly string[];
+  /** etcd's limit for the operations of a transaction. @default 128 */
+  readonly maxTxnOps: number;
+  /** etcd's limit for a request that writes, bytes. @default 1.5 MiB */
+  readonly maxRequestBytes: number;
+  /** `periodic` or `revision`. @default periodic */
+  readonly autoCompactionMode: string;
+  /** The history that automatic compactions leave: a number of revisions, or of hours, or a time
+   * such as `30m`. @default 0: there are none */
+  readonly autoCompactionRetention: string;
+  /** Becomes the policy's `history-mib`, if it has none. `auto`: a quarter of the memory limit.
+   * @default null */
+  readonly historyMib: number | 'auto' | null;
   /** More addresses for ZooKeeper's protocol, such as its port 2181. @default none */
   readonly zookeeperListen: readonly string[];
   /** Serve ZooKeeper's clients without the secret and without a certificate. @default false */
@@ -239,6 +261,22 @@ const settings: readonly Setting[] = [
   { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
   { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },
   { name: 'watchProgressNotifyInterval', fallback: 600_000, read: whole(100, 86_400_000) },
+  { name: 'advertiseClientUrls', fallback: [], read: urls },
+  { name: 'advertisePeerUrls', fallback: [], read: urls },
+  { name: 'maxTxnOps', fallback: 128, read: whole(1, txnOpsMax) },
+  { name: 'maxRequestBytes', fallback: 1_572_864, read: whole(1, commandBytesMax) },
+  { name: 'autoCompactionMode', fallback: 'periodic', read: oneOf(['periodic', 'revision']) },
+  {
+    name: 'autoCompactionRetention',
+    fallback: '0',
+    read: text('a number, or a time such as 30m', /^\d{1,12}(?:ms|s|m|h)?$/),
+  },
+  {
+    name: 'historyMib',
+    fallback: null,
+    read: (raw) =>
+      raw === 'auto' ? raw : whole(keyHistorySetting.least, keyHistorySetting.most)(raw),
+  },
   {
     name: 'zookeeperListen',
     fallback: [],
@@ -368,6 +406,9 @@ function crossFaults(config: ServerConfig): string[] {
   if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
     faults.push('zookeeper-timeout-max is below zookeeper-timeout-min');
   }
+  if (config.autoCompactionMode === 'revision' && /\D/.test(config.autoCompactionRetention)) {
+    faults.push('auto-compaction-retention: with mode revision, give a number of revisions');
+  }
   if (config.voters % 2 === 0) faults.push(`voters (${config.voters}) should be odd`);
   if ((config.expect ?? 1) > 1) {
     if (config.leader) {
@@ -459,6 +500,15 @@ function listOf(read: (one: string) => string): (raw: unknown) => readonly strin
     String(raw)
       .split(',')
       .map((one) => read(one.trim()));
+}
+
+function urls(raw: unknown): readonly string[] {
+  const all = listOf((url) => {
+    if (addressOf(url) !== null && Buffer.byteLength(url) <= listingLimits.urlBytes) return url;
+    throw new Error(`"${url}" is not a URL such as http://10.0.0.4:2379`);
+  })(raw);
+  if (all.length <= listingLimits.urls) return all;
+  throw new Error(`${all.length} URLs, at most ${listingLimits.urls}`);
 }
 
 function addresses(raw: unknown): readonly string[] {

@@ -10,6 +10,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { QuorateError } from '../base/errors.js';
+import { commandBytesMax, txnOpsMax } from '../base/limits.js';
 import { isLoopbackHost } from '../wire/bytes/addresses.js';
 import type { RawConfig } from './config.js';
 
@@ -35,6 +36,13 @@ const renamed: Readonly<Record<string, string>> = {
   'heartbeat-interval': 'heartbeatInterval',
   'snapshot-count': 'snapshotEntries',
   'quota-backend-bytes': 'stateBytesMax',
+  'auto-compaction-mode': 'autoCompactionMode',
+};
+
+/** Limits that may be higher in etcd: their names here, and the highest values. */
+const limits: Readonly<Record<string, readonly [string, number]>> = {
+  'max-txn-ops': ['maxTxnOps', txnOpsMax],
+  'max-request-bytes': ['maxRequestBytes', commandBytesMax],
 };
 
 const ownAuthority = 'use an authority that signs only the allowed clients';
@@ -68,13 +76,20 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
     const todo = 'restore a snapshot of it into another folder, as docs/from-etcd.md describes';
     throw wrong(`${data} contains the data of etcd: ${todo}`);
   }
-  const flags: Record<string, unknown> = { id, data, mdns: false };
+  const flags: Record<string, unknown> = { id, data, mdns: false, historyMib: 'auto' };
   for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
   Object.assign(flags, peerFlags(given, id, start.hasSecret));
   Object.assign(flags, otherFlags(given, flags['heartbeatInterval'] !== undefined));
   Object.assign(flags, clientFlags(given, flags, start.hasSecret));
+  const warnings: string[] = [];
+  for (const [name, [own, most]] of Object.entries(limits)) {
+    const value = given.take(name);
+    flags[own] = Number(value) > most ? most : value;
+    if (Number(value) > most) warnings.push(`${name} is lowered to ${most}`);
+  }
   const ignored = given.rest.join(', ');
-  return { flags, warnings: ignored === '' ? [] : [`these settings have no effect: ${ignored}`] };
+  if (ignored !== '') warnings.push(`these settings have no effect: ${ignored}`);
+  return { flags, warnings };
 }
 
 /** The port for peers becomes the one port of the server. */
@@ -94,9 +109,11 @@ function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConf
   const peers = [...members].flatMap(([name, urls]) => (name === id ? [] : urls));
   const isNew = given.take('initial-cluster-state') !== 'existing';
   if (!isNew && peers.length === 0) throw wrong('initial-cluster: list the existing members');
+  const advertised = given.urls('initial-advertise-peer-urls');
   return {
     listen: addressOf(listen),
-    advertise: addressesOf(given.urls('initial-advertise-peer-urls')),
+    advertise: addressesOf(advertised),
+    advertisePeerUrls: urlsOf(advertised),
     peers: addressesOf(peers),
     expect: isNew && peers.length > 0 ? members.size : undefined,
     cluster: given.take('initial-cluster-token'),
@@ -122,22 +139,30 @@ function clientFlags(given: EtcdSettings, flags: RawConfig, hasSecret: boolean):
       throw wrong(`${origin}: in a cluster with a secret, other machines need trusted-ca-file`);
     }
   }
-  const advertised = given.urls('advertise-client-urls').map(({ hostname }) => hostname);
+  const advertised = given.urls('advertise-client-urls');
   const allowed = given.take('host-whitelist')?.split(',') ?? [];
-  const names = [...advertised, ...allowed].filter((name) => /^[\w.-]+$/.test(name));
-  return { etcdListen: addressesOf(listen), allowHost: names.join(',') || undefined };
+  const names = [...advertised.map(({ hostname }) => hostname), ...allowed].filter((name) =>
+    /^[\w.-]+$/.test(name),
+  );
+  return {
+    etcdListen: addressesOf(listen),
+    advertiseClientUrls: urlsOf(advertised),
+    allowHost: names.join(',') || undefined,
+  };
 }
 
 function otherFlags(given: EtcdSettings, hasHeartbeat: boolean): RawConfig {
   // A heartbeat that was chosen for etcd fits etcd's default timeout.
   const electionTimeoutMin = given.take('election-timeout') ?? (hasHeartbeat ? '1000' : undefined);
   const progress = given.take('watch-progress-notify-interval');
+  const kept = given.take('auto-compaction-retention');
   const [metrics] = given.urls('listen-metrics-urls');
   if (metrics?.protocol === 'https:') throw wrong('listen-metrics-urls: only http is supported');
   return {
     electionTimeoutMin,
     electionTimeoutMax: electionTimeoutMin && 2 * Number(electionTimeoutMin),
     watchProgressNotifyInterval: progress && millisOf(progress),
+    autoCompactionRetention: kept && (/^\d+$/.test(kept) ? kept : `${Math.ceil(millisOf(kept))}ms`),
     metricsListen: metrics && addressOf(metrics),
     logLevel: given.take('log-level')?.replace(/^(?:panic|fatal)$/, 'error'),
     logFormat: given.take('log-format')?.replace('console', 'text'),
@@ -213,6 +238,10 @@ function addressOf({ hostname, port, protocol }: URL): string {
 
 function addressesOf(urls: readonly URL[]): string | undefined {
   return urls.map(addressOf).join(',') || undefined;
+}
+
+function urlsOf(urls: readonly URL[]): string | undefined {
+  return urls.map((url) => `${url.protocol}//${addressOf(url)}`).join(',') || undefined;
 }
 
 /** A duration of Go, such as `1m30s`. */

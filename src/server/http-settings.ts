@@ -12,13 +12,22 @@ import { quorateApi } from '../front/quorate/quorate-api.js';
 import type { Certificates } from '../transport/clients/http-access.js';
 import { hostOf } from '../wire/bytes/addresses.js';
 import type { ServerConfig } from './config.js';
+import { etcdStorage } from './migration/etcd-storage.js';
+
+/** The hash from which etcd's ids of clusters and members come. */
+export function hashText(text: string): Uint8Array {
+  return createHash('sha256').update(text).digest();
+}
 
 /** The APIs that a server offers by gRPC and JSON. */
 export function apisOf(config: ServerConfig, backend: Backend): readonly Api[] {
   const etcd = etcdApi(backend, {
-    hash: (text) => createHash('sha256').update(text).digest(),
+    hash: hashText,
     random: () => randomInt(2 ** 47),
     progressMillis: config.watchProgressNotifyInterval,
+    txnOpsMax: config.maxTxnOps,
+    requestBytesMax: config.maxRequestBytes,
+    storage: etcdStorage,
   });
   return [etcd, quorateApi(backend, config.recordBytesMax)];
 }

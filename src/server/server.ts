@@ -32,6 +32,7 @@ import type { ClusterStatus } from '../wire/client/client-messages.js';
 import { nodeLogins } from './auth/node-logins.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
+import { EtcdUpkeep } from './etcd-upkeep.js';
 import { bootstrapAlone, randomHex, sha256 } from './folder/bootstrap.js';
 import { CopyDetector } from './folder/copy-detector.js';
 import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
@@ -194,6 +195,7 @@ function createFronts(
     logins: nodeLogins(config, shared),
     apis: (backend) => [...apisOf(config, backend), adminServer],
     pages: (request, response) => http.answers(request, response),
+    requestBytesMax: config.maxRequestBytes,
   });
   const all: readonly Front[] = [native, http, grpc, zooKeeper];
   return { native, http, grpc, zooKeeper, all, meters };
@@ -218,6 +220,7 @@ class RunningServer implements ServerRun {
   readonly #fatal: (reason: string) => void;
   readonly #transport: ReturnType<typeof createTransport>;
   readonly #replica: Replica;
+  readonly #upkeep: EtcdUpkeep;
   readonly #fronts: RunSurroundings['fronts'];
   readonly #loopDelay = new LoopDelay();
   #end: (end: ServerRunEnd) => void = () => {};
@@ -298,6 +301,8 @@ class RunningServer implements ServerRun {
     );
     for (const front of this.#fronts.all) front.serve(this.#replica);
     if (config.secret === null) warnOfOpenPeers(this.#replica, this.#log);
+    this.#upkeep = new EtcdUpkeep(config, this.#replica, backgroundClock);
+    this.#upkeep.start();
   }
 
   #network(
@@ -395,6 +400,7 @@ class RunningServer implements ServerRun {
   /** Releases the resources of a failed start. */
   async abandon(): Promise<void> {
     for (const front of this.#fronts.all) front.leave();
+    this.#upkeep.stop();
     await this.#replica.stop().catch(() => {});
     this.#loopDelay.stop();
   }
@@ -411,6 +417,7 @@ class RunningServer implements ServerRun {
   async #stopOnce(end: Omit<ServerRunEnd, 'others'>): Promise<void> {
     // A member with a wrong state must stop answering at once, so it does not transfer leadership.
     if (end.reason !== 'damaged') await this.#handOver();
+    this.#upkeep.stop();
     const others = this.#replica.otherAddresses();
     for (const front of this.#fronts.all) front.leave();
     await this.#replica.stop();

@@ -105,8 +105,8 @@ for (const [what, read, expected] of accepted) {
 
 const refused: readonly (readonly [() => unknown, RegExp])[] = [
   [() => takes.put.key('a\ud83d'), /^key has half a character/],
-  [() => takes.put.key(''), /^key must have 1 to 4096 bytes, not 0$/],
-  [() => takes.put.key('ä'.repeat(2049)), /^key must have 1 to 4096 bytes, not 4098$/],
+  [() => takes.put.key(''), /^key must have 1 to 2097152 bytes, not 0$/],
+  [() => takes.put.key('ä'.repeat(2 ** 20 + 1)), /^key must have 1 to 2097152 bytes, not 2097154$/],
   [() => takes.append.data('x'.repeat(5_000_000)), /^a text of 5000000 characters/],
   [() => takes.append.data(detached), /^data cannot be read: .*detached/],
   [() => options.put({ lease: { ...lease, id: 0 } as Lease }), /^lease must be a lease or its/],

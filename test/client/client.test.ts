@@ -345,7 +345,7 @@ test('bad words are refused before they are sent', async () => {
     [() => client.put('', 'x'), 'BAD_REQUEST'],
     [() => client.put('k', 'x', { expectedModRevision: -1 }), 'BAD_REQUEST'],
     [() => client.read({ from: 0.5 }), 'BAD_REQUEST'],
-    [() => client.get('k'.repeat(5000)), 'BAD_REQUEST'],
+    [() => client.get('k'.repeat(3_000_000)), 'BAD_REQUEST'],
   ];
   for (const [call, code] of bad) {
     assert.is((await clock.until(errorOf(call()))).code, code);

@@ -81,9 +81,13 @@ test('a condition asks for a value, or not, above or below one', () => {
 });
 
 const wrong: [string, (client: Client) => Promise<unknown>, RegExp][] = [
-  ['an empty key', (client) => client.get(''), /1 to 4096 bytes/],
-  ['a key too long', (client) => client.put('x'.repeat(keyBytesMax + 1), ''), /1 to 4096 bytes/],
-  ['a prefix too long', (client) => client.delete({ prefix: 'x'.repeat(5000) }), /0 to 4096 bytes/],
+  ['an empty key', (client) => client.get(''), /1 to 2097152 bytes/],
+  ['a key too long', (client) => client.put('x'.repeat(keyBytesMax + 1), ''), /1 to 2097152 bytes/],
+  [
+    'a prefix too long',
+    (client) => client.delete({ prefix: 'x'.repeat(3e6) }),
+    /0 to 2097152 bytes/,
+  ],
   ['a key of another kind', (client) => client.get(7 as unknown as string), /text or a Uint8Array/],
   [
     'no key',
@@ -201,49 +205,18 @@ test('a transaction is done, tells what it did, and needs the log only to write'
 
 const puts = (count: number): KeyAction[] =>
   Array.from({ length: count }, (_, i) => ({ put: `key ${i}`, value: `${i}` }));
-const holds = (count: number): KeyCondition[] => Array(count).fill({ keys: 'held', version: 1 });
-const fails: KeyCondition = { keys: 'held', version: 2 };
 
-const full: [string, Transaction][] = [
-  ['without a condition', { do: puts(txnOpsMax) }],
-  ['of which as many could be done instead', { if: holds(1), do: puts(128), else: puts(128) }],
-  ['in the other branch', { if: [fails], do: puts(65), else: puts(128) }],
-  ['beside a short branch that is taken', { if: [fails], do: puts(128), else: puts(3) }],
-  ['beside an empty one', { if: [fails], do: puts(128) }],
-  ['under 64 conditions', { if: holds(64), do: puts(128) }],
-  ['under 125 conditions', { if: holds(125), do: puts(128), else: puts(127) }],
-  ['that only read', { do: puts(128).map((_, i) => ({ range: `key ${i}` })) }],
-];
-
-for (const [name, words] of full) {
-  test(`a fence leaves space for ${txnOpsMax} operations ${name}`, async () => {
-    const [plain, other] = [world(), world()];
-    const reported = async ({ clock, cluster }: typeof plain, isFenced: boolean) => {
-      const client = cluster.client();
-      const { revision: token } = await clock.until(client.put('held', ''));
-      const options = isFenced ? { fence: { key: 'held', token } } : {};
-      return await clock.until(client.txn(words, options));
-    };
-    assert.equal(await reported(other, true), await reported(plain, false));
-    const { machine } = other.cluster;
-    assert.equal(
-      [machine.keyCount, machine.revision],
-      [plain.cluster.machine.keyCount, plain.cluster.machine.revision],
-    );
-  });
-}
-
-test('a full transaction under a lost fence does nothing; one more is too many', async () => {
+test('a transaction may have many operations, and a fence protects all', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   const { revision: token } = await clock.until(client.put('held', ''));
   const options = { fence: { key: 'held', token } };
-  const tooMany = await clock.until(errorOf(client.txn({ do: puts(txnOpsMax + 1) }, options)));
+  const tooMany = await clock.until(errorOf(client.txn({ do: puts(txnOpsMax + 1) })));
   assert.equal([tooMany.code, tooMany.hints.expected], ['TOO_MANY_OPS', txnOpsMax]);
+  assert.is((await clock.until(client.txn({ do: puts(200) }, options))).results.length, 200);
   await clock.until(client.delete('held'));
-  const late = client.txn({ do: puts(txnOpsMax), else: puts(txnOpsMax) }, options);
-  assert.is((await clock.until(errorOf(late))).code, 'FENCED');
-  assert.is(cluster.machine.keyCount, 0);
+  assert.is((await clock.until(errorOf(client.txn({ do: puts(300) }, options)))).code, 'FENCED');
+  assert.is(cluster.machine.keyCount, 200);
 });
 
 test('a condition that does not hold says what would', async () => {

@@ -330,6 +330,7 @@ export class MemoryCluster implements ClientDialer {
       },
       memberId: 1,
       term: 1,
+      state: machine,
       usages: () => [],
       znodes: machine.znodes,
       isStateFull: false,

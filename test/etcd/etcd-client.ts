@@ -71,6 +71,8 @@ export class EtcdClient {
     let taken = 0;
     let wake: () => void = () => undefined;
     let rest = Buffer.alloc(0);
+    const arrived: Buffer[] = [];
+    let missing = 0;
     let status: http2.IncomingHttpHeaders = {};
     let isOver = false;
     stream.on('response', (headers) => {
@@ -80,12 +82,17 @@ export class EtcdClient {
       status = trailers;
     });
     stream.on('data', (bytes: Buffer) => {
-      rest = Buffer.concat([rest, bytes]);
+      // A large message is joined once, when it is complete.
+      arrived.push(bytes);
+      missing -= bytes.length;
+      if (missing > 0) return;
+      rest = Buffer.concat([rest, ...arrived.splice(0)]);
       while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
         const end = 5 + rest.readUInt32BE(1);
         messages.push(decode(responseType, Uint8Array.from(rest.subarray(5, end))));
         rest = rest.subarray(end);
       }
+      missing = rest.length < 5 ? 0 : 5 + rest.readUInt32BE(1) - rest.length;
       wake();
     });
     stream.on('error', () => undefined);

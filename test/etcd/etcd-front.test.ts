@@ -34,7 +34,12 @@ const test = suite<Context>('etcd');
 test.before(async (context) => {
   context.folder = mkdtempSync(join(tmpdir(), 'quorate-etcd-'));
   const data = join(context.folder, 'data');
-  const settings = { watchProgressNotifyInterval: 100, allowHost: ['Allowed.example'] };
+  const settings = {
+    watchProgressNotifyInterval: 100,
+    allowHost: ['Allowed.example'],
+    maxTxnOps: 500,
+    maxRequestBytes: 3_100_000,
+  };
   context.server = await createServer({ listen: '127.0.0.1:0', data, mdns: false, ...settings });
   context.address = context.server.addresses[0] as string;
   context.client = new EtcdClient(context.address);
@@ -81,11 +86,89 @@ test('a range of any size comes whole, and shows one revision', async ({ client,
   ]);
   const asJson = await json(address, '/v3/kv/range?text', { key: 'big/', range_end: 'big0' });
   assert.is(JSON.parse(asJson.body).kvs.length, 10);
-  // These cannot be read in pages. They must not look complete.
-  assert.is((await client.call('KV/Range', range, { ...all, sort_target: 3 })).code, 8);
+  assert.is(
+    await read({ sort_target: 3, sort_order: 2, max_create_revision: 1e6 }),
+    'jihgfedcba 10 false true',
+  );
+});
+
+test('a long range in a transaction sees the changes before it, and no later ones', async ({
+  client,
+}) => {
+  const value = new Uint8Array(1_000_000);
+  for (const name of 'abcdefg')
+    await client.call('KV/Put', put, { key: bytes(`t/${name}`), value });
+  const request_range = { key: bytes('t/'), range_end: bytes('t0') };
+  const success = [
+    { request_range },
+    { request_put: { key: bytes('t/h') } },
+    { request_delete_range: { key: bytes('t/a') } },
+    { request_txn: { success: [{ request_range }] } },
+    { request_delete_range: { key: bytes('t/c'), range_end: bytes('t/e') } },
+    { request_put: { key: bytes('t/i') } },
+    { request_range },
+  ];
   const txn = [messages.TxnRequest, messages.TxnResponse] as const;
-  const success = [{ request_range: all }];
-  assert.is((await client.call('KV/Txn', txn, { success } as object)).code, 8);
+  const shown = (op: messages.ResponseOp): readonly string[] => {
+    if (op.response_range === undefined) return op.response_txn?.responses.flatMap(shown) ?? [];
+    const { kvs = [], more } = op.response_range;
+    return [`${kvs.map(({ key }) => textOf(key).slice(2)).join('')} ${more}`];
+  };
+  const ranges = async (success: readonly object[]) => {
+    const { messages: answers } = await client.call('KV/Txn', txn, { success } as object);
+    return shown({ response_txn: answers[0] as messages.TxnResponse });
+  };
+  assert.equal(await ranges(success), ['abcdefg false', 'bcdefgh false', 'befghi false']);
+  assert.equal(await ranges([{ request_range }, { request_range }]), [
+    'befghi false',
+    'befghi false',
+  ]);
+  const tooMuch = { success: Array(20).fill({ request_range }) };
+  assert.is((await client.call('KV/Txn', txn, tooMuch as object)).code, 8);
+});
+
+test('the limits of requests and transactions can be raised', async ({ client }) => {
+  const large = { key: new Uint8Array(1_000_000).fill(1), value: new Uint8Array(2_000_000) };
+  assert.is((await client.call('KV/Put', put, large)).error, '');
+  const { messages: found } = await client.call('KV/Range', range, { key: large.key });
+  assert.is(found[0]?.kvs[0]?.value.length, large.value.length);
+  const txn = [messages.TxnRequest, messages.TxnResponse] as const;
+  const errorOf = async (length: number): Promise<string> => {
+    const success = Array.from({ length }, (_, i) => ({
+      request_put: { key: bytes(`many/${i}`) },
+    }));
+    return (await client.call('KV/Txn', txn, { success } as object)).error;
+  };
+  assert.equal(
+    [await errorOf(500), await errorOf(501)],
+    ['', 'etcdserver: too many operations in txn request'],
+  );
+});
+
+test('an alarm stops writes until it is cleared, and Status reports it', async ({
+  client,
+  address,
+}) => {
+  const post = async (path: string, body = {}) =>
+    JSON.parse((await json(address, `/v3/${path}`, body)).body);
+  const remove = () => post('kv/deleterange', { key: 'eA==' });
+  for (const [alarm, error] of [
+    ['NOSPACE', 'mvcc: database space exceeded'],
+    ['CORRUPT', 'corrupt cluster'],
+  ]) {
+    const raised = { memberID: '18446744073709551615', alarm };
+    await post('maintenance/alarm', { action: 'ACTIVATE', ...raised });
+    assert.equal((await post('maintenance/alarm')).alarms, [raised]);
+    assert.match((await post('maintenance/status')).errors[0], `alarm:${alarm}`);
+    assert.is(
+      (await client.call('KV/Put', put, { key: bytes('a') })).error,
+      `etcdserver: ${error}`,
+    );
+    assert.is((await remove()).code, alarm === 'CORRUPT' ? 15 : undefined);
+    await post('maintenance/alarm', { action: 'DEACTIVATE', ...raised });
+    assert.is((await client.call('KV/Put', put, { key: bytes('a') })).error, '');
+  }
+  assert.is((await post('maintenance/hash')).hash, (await post('maintenance/hashkv')).hash);
 });
 
 test('errors have the codes and texts of etcd', async ({ client }) => {
@@ -106,7 +189,7 @@ test('errors have the codes and texts of etcd', async ({ client }) => {
 test('no request gets into the log that servers cannot read, and none ends the server', async ({
   client,
 }) => {
-  const large = await client.call('KV/Put', put, { key: new Uint8Array(5000) });
+  const large = await client.call('KV/Put', put, { key: new Uint8Array(2_500_000) });
   assert.equal([large.code, large.error], [3, 'etcdserver: request is too large']);
   const txn = [messages.TxnRequest, messages.TxnResponse] as const;
   const nested = (depth: number): object => {

@@ -25,11 +25,13 @@ export async function etcdctl(...words: string[]): Promise<string> {
 }
 
 /** Runs `etcdutl`. Before etcd 3.5, `etcdctl` had its commands. @returns what it printed. */
-export async function etcdutl(...words: string[]): Promise<string> {
+async function etcdutl(...words: string[]): Promise<string> {
   const program = etcdProgram('etcdutl');
   if (spawnSync(program, ['version']).status !== 0) return etcdctl(...words);
   return (await promisify(execFile)(program, words, { timeout: 60_000 })).stdout;
 }
+
+type Flags = Readonly<Record<string, string>>;
 
 /** A cluster of one etcd. It is killed at the end of an `await using` block. */
 export class RealEtcd {
@@ -38,7 +40,7 @@ export class RealEtcd {
   readonly #words: readonly string[];
   #process: ChildProcess | null = null;
 
-  private constructor(data: string, clients: number, peers: number) {
+  private constructor(data: string, clients: number, peers: number, flags: Flags) {
     this.address = `127.0.0.1:${clients}`;
     const options = {
       'data-dir': data,
@@ -50,15 +52,26 @@ export class RealEtcd {
       // A start waits for an election.
       'heartbeat-interval': '20',
       'election-timeout': '100',
-      'max-request-bytes': '8000000',
+      ...flags,
     };
-    this.#words = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]);
+    this.#words = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
   }
 
-  static async start(data: string): Promise<RealEtcd> {
-    const etcd = new RealEtcd(data, await freePort(), await freePort());
+  static async start(
+    data: string,
+    flags: Flags = { 'max-request-bytes': '8000000' },
+  ): Promise<RealEtcd> {
+    const etcd = new RealEtcd(data, await freePort(), await freePort(), flags);
     await etcd.start();
     return etcd;
+  }
+
+  /** Starts one from a snapshot file. */
+  static async restore(file: string): Promise<RealEtcd> {
+    // This checks the structure of the file.
+    await etcdutl('snapshot', 'status', file);
+    await etcdutl('snapshot', 'restore', file, '--data-dir', `${file}.etcd`);
+    return RealEtcd.start(`${file}.etcd`);
   }
 
   /** Starts it again, with the same address. */

@@ -301,7 +301,6 @@ test('wrong requests are refused, and the server goes on', async () => {
     ['Put', {}],
     ['Put', { key, idempotency_key: 'a\nb' }],
     ['Put', { key: Buffer.alloc(300_000), idempotency_key: 'a' }],
-    ['Put', { key: Buffer.alloc(5000) }, 'TOO_LARGE'],
     ['Put', { key, value: Buffer.alloc(1_100_000) }, 'TOO_LARGE'],
     ['Put', { key, lease: 1, ttl_millis: 1000 }],
     ['Get', {}],

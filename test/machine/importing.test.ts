@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keyHistoryBytesMax, leaseTtlMillisMax } from '../../src/base/limits.js';
+import { leaseTtlMillisMax } from '../../src/base/limits.js';
 import { MachineImporting } from '../../src/machine/importing.js';
 import type { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
@@ -20,7 +20,14 @@ function imported(changes: readonly Change[], { value = text('v'), lease = 0 } =
   const importing = new MachineImporting();
   for (const [modRevision, key, createRevision, version] of changes) {
     const has = version === 0 ? { value: text(''), lease: 0 } : { value, lease };
-    importing.change({ key: text(key), createRevision, modRevision, version, ...has });
+    importing.change({
+      key: text(key),
+      createRevision,
+      modRevision,
+      version,
+      subRevision: 0,
+      ...has,
+    });
   }
   const machine = importing.finish(changes.at(-1)?.[0] ?? 1, 0, 0);
   const frozen = machine.freeze();
@@ -39,7 +46,7 @@ const histories: readonly (readonly [string, number, ...Change[]])[] = [
   ['a complete history', 0, created, [3, 'a', 2, 2], [4, 'a', 0, 0], [5, 'a', 5, 1]],
   ['a missing version', 4, created, [4, 'a', 2, 3], [5, 'b', 5, 1]],
   ['the deletion of an unknown key', 3, created, [3, 'b', 0, 0], [4, 'b', 4, 1]],
-  ['two changes of a key in one revision', 4, created, [3, 'a', 2, 2], [3, 'a', 0, 0]],
+  ['two changes of a key in one revision', 3, created, [3, 'a', 2, 3], [3, 'a', 0, 0]],
 ];
 
 for (const [what, revision, ...changes] of histories) {
@@ -50,7 +57,7 @@ for (const [what, revision, ...changes] of histories) {
 
 test('the newest history stays, as much as fits', () => {
   const changes = Array.from({ length: 70 }, (_, i): Change => [i + 2, 'a', 2, i + 1]);
-  const machine = imported(changes, { value: new Uint8Array(keyHistoryBytesMax / 64) });
+  const machine = imported(changes, { value: new Uint8Array(2 ** 20) });
   assert.is(machine.keyChanges.compactedRevision, 71 - 63);
 });
 

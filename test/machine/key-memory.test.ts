@@ -5,7 +5,6 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keyHistoryBytesMax } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
 import { retainedVersions } from '../../src/machine/keys/key-rows.js';
 import { keyValueOf } from '../../src/machine/keys/key-version.js';
@@ -117,18 +116,18 @@ test('a change takes as much of the history as docs/client.md says', () => {
     taken(() => writer.write('key', 1000)),
     taken(() => writer.keys.delete('key')),
   ];
-  assert.equal([bytes, keyHistoryBytesMax], [[24, 120 + 256, 120 + 1000], 64 * mebibyte]);
+  assert.equal([bytes, writer.keys.historyBytesMax], [[24, 128 + 256, 131 + 1000], 64 * mebibyte]);
 });
 
 test('history that takes too much is compacted away, no more of it than must', () => {
   const writer = new Writer(3);
   const valueBytes = 100_000;
-  const kept = Math.floor(keyHistoryBytesMax / valueBytes);
+  const kept = Math.floor(writer.keys.historyBytesMax / valueBytes);
   for (let i = 0; i < 2 * kept; i++) writer.write(`key ${i % 3}`, valueBytes);
   const { compactedRevision, revision } = writer.keys;
   const readable = revision - compactedRevision;
   assert.ok(readable <= kept && readable > kept * 0.99, `${readable} of ${kept}`);
-  assert.ok(writer.keys.valueMemory.held < keyHistoryBytesMax * 1.1);
+  assert.ok(writer.keys.valueMemory.held < writer.keys.historyBytesMax * 1.1);
   writer.check();
 });
 

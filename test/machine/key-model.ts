@@ -156,6 +156,8 @@ export class KeyModel {
     const op = numbered(asked, revision + 1);
     try {
       validate(op);
+      const lease = op.op === 'put' ? (op.lease ?? 0) : 0;
+      if (lease !== 0 && !this.hasLease(lease)) throw new Refused('LEASE_NOT_FOUND');
       const result = attempt.run(attempt.choose(op));
       done(attempt);
       return result;
@@ -328,29 +330,39 @@ type Simple = Exclude<KeyOp, { op: 'txn' }>;
 /** @throws Refused for what is wrong whatever the store holds. */
 function validate(op: KeyOp): void {
   if (op.op !== 'txn') return;
-  if (deepest(op) > 128) throw new Refused('TOO_MANY_OPS', 128);
-  for (const path of pathsOf(op)) {
-    const puts = path.filter((each) => each.op === 'put').map(({ key }) => latin(key));
-    const deletions = path.filter((each) => each.op === 'deleteRange').map(isWithin);
-    const isTwice = new Set(puts).size < puts.length;
-    const isGone = puts.some((key) => deletions.some((isHit) => isHit({ key })));
+  for (const path of pathsOf(op, [])) {
+    const puts = path.flatMap(({ op, at }) =>
+      op.op === 'put' ? [{ key: latin(op.key), at }] : [],
+    );
+    const isTwice = new Set(puts.map(({ key }) => key)).size < puts.length;
+    const isGone = path.some(({ op, at }) => {
+      if (op.op !== 'deleteRange') return false;
+      return puts.some((put) => isWithin(op)(put) && !isInEarlierNested(put.at, at));
+    });
     if (isTwice || isGone) throw new Refused('DUPLICATE_KEY');
   }
 }
 
-/** The widest parts of a transaction and those nested in it, one within the other, added up. */
-function deepest(op: KeyOp): number {
-  if (op.op !== 'txn') return 0;
-  const widest = Math.max(op.compares.length, op.success.length, op.failure.length);
-  return widest + Math.max(0, ...[...op.success, ...op.failure].map(deepest));
+/** An operation, and its position in each transaction around it. */
+interface Placed {
+  readonly op: Simple;
+  readonly at: readonly number[];
+}
+
+/** Whether two operations are in nested transactions side by side, `one` in the earlier. */
+function isInEarlierNested(one: readonly number[], other: readonly number[]): boolean {
+  const depth = one.findIndex((position, i) => position !== other[i]);
+  const areNested = depth < Math.min(one.length, other.length) - 1;
+  return areNested && (one[depth] as number) < (other[depth] as number);
 }
 
 /** All lists of simple operations that an operation may come to. */
-function pathsOf(op: KeyOp): readonly (readonly Simple[])[] {
-  if (op.op !== 'txn') return [[op]];
+function pathsOf(op: KeyOp, at: readonly number[]): readonly (readonly Placed[])[] {
+  if (op.op !== 'txn') return [[{ op, at }]];
   return [op.success, op.failure].flatMap((branch) =>
-    branch.reduce<readonly (readonly Simple[])[]>(
-      (paths, each) => paths.flatMap((path) => pathsOf(each).map((more) => [...path, ...more])),
+    branch.reduce<readonly (readonly Placed[])[]>(
+      (paths, each, i) =>
+        paths.flatMap((path) => pathsOf(each, [...at, i]).map((more) => [...path, ...more])),
       [[]],
     ),
   );

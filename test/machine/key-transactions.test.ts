@@ -6,13 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax, keyBytesMax, txnOpsMax, txnOpsTotalMax } from '../../src/base/limits.js';
-import type {
-  KeyCommand,
-  KeyOp,
-  RangeResult,
-  TxnOp,
-} from '../../src/machine/commands/key-commands.js';
+import { commandBytesMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
+import type { KeyCommand, KeyOp, RangeResult } from '../../src/machine/commands/key-commands.js';
 import { type TakeVersion, TreeView } from '../../src/machine/keys/key-tree.js';
 import { Bench, outcome, text } from './fixtures.js';
 import { compare, compareValue, keyIn, put, range, remove, txn } from './key-ops.js';
@@ -30,7 +25,6 @@ function bench(): Bench {
 }
 
 const many = (count: number, op: KeyOp = range('a')): KeyOp[] => Array(count).fill(op);
-const nested = (depth: number): TxnOp => txn([], depth === 1 ? [] : [nested(depth - 1)]);
 
 const errors: [string, KeyOp, string, number?][] = [
   ['a read below the compaction', txn([], [range('a', { revision: 3 })]), 'COMPACTED', 4],
@@ -61,7 +55,17 @@ const errors: [string, KeyOp, string, number?][] = [
   ],
   [
     'a key put by one nested, deleted by the next',
-    txn([], [txn([], [put('x', '')]), txn([], [], [remove('x')])]),
+    txn([], [txn([], [put('x', '')]), txn([], [remove('x')])]),
+    'txn',
+  ],
+  [
+    'a key put by a nested one, deleted here',
+    txn([], [txn([], [put('x', '')]), remove('x')]),
+    'DUPLICATE_KEY',
+  ],
+  [
+    'a key put here, deleted by a nested one',
+    txn([], [put('x', ''), txn([], [], [remove('x')])]),
     'DUPLICATE_KEY',
   ],
   [
@@ -78,16 +82,7 @@ const errors: [string, KeyOp, string, number?][] = [
     'TOO_MANY_OPS',
     txnOpsMax,
   ],
-  ['a nested one with what is left', txn([], [txn([], many(txnOpsMax - 1))]), 'txn'],
-  ['a nested one with more', txn([], [txn([], many(txnOpsMax))]), 'TOO_MANY_OPS', txnOpsMax],
-  ['nested as deep as is allowed', nested(txnOpsMax + 1), 'txn'],
-  ['nested deeper', nested(txnOpsMax + 2), 'TOO_MANY_OPS', txnOpsMax],
-  [
-    'too many operations all together',
-    txn([], many(65, txn([], many(63)))),
-    'TOO_MANY_OPS',
-    txnOpsTotalMax,
-  ],
+  ['too many all together', txn([], many(200, txn([], many(100)))), 'TOO_MANY_OPS', txnOpsMax],
   [
     'a lease that is not there',
     txn([], [put('x', '1'), put('y', '2', { lease: 7 })]),
@@ -96,6 +91,8 @@ const errors: [string, KeyOp, string, number?][] = [
   ['the same in the branch not taken', txn([], [], [put('y', '2', { lease: 7 })]), 'txn'],
   ['a value that is not there, kept', txn([], [put('x', '1'), put('b', null)]), 'NOT_FOUND'],
   ['a lease that is not there, kept', txn([], [put('b', '1', { lease: null })]), 'NOT_FOUND'],
+  ['neither key nor lease', put('b', null, { lease: 7 }), 'LEASE_NOT_FOUND'],
+  ['the same in a transaction', txn([], [put('b', null, { lease: 7 })]), 'NOT_FOUND'],
   ['a value kept', txn([], [put('a', null)]), 'txn'],
   ['an empty key', txn([], [put('', '1')]), 'BAD_REQUEST'],
   ['an empty key compared', txn([compare('', 'mod', '=', 0)], []), 'BAD_REQUEST'],
@@ -118,6 +115,15 @@ for (const [name, op, expected, hint] of errors) {
     assert.is(stateHash(made.machine), stateHash(twin.machine), 'an error changes nothing else');
   });
 }
+
+test('keys that a transaction puts and then returns count for the size of its reply', () => {
+  const made = new Bench();
+  const large = 'v'.repeat(3_000_000);
+  made.put('a', large);
+  const all = { ...remove('a..c'), prevKv: true };
+  const op = txn([], [txn([], [put('b', large)]), txn([], [all])]);
+  assert.is(outcome(made.apply({ ...op, tag: null })), 'TOO_LARGE');
+});
 
 test('a branch that is not taken is checked like the other', () => {
   const made = new Bench();

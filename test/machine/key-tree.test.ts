@@ -16,7 +16,8 @@ function versionOf(
   previous: KeyVersion | null = null,
 ): KeyVersion {
   const version = isLive ? 1 : 0;
-  return new KeyVersion(key, { createRevision: 1, modRevision, version, lease: 0 }, previous);
+  const numbers = { createRevision: 1, modRevision, version, lease: 0, subRevision: 0 };
+  return new KeyVersion(key, numbers, previous);
 }
 
 /** The twin: entries by rising key. */

@@ -88,6 +88,7 @@ export class History {
         this.#senders.push({ session: this.#index, next: 1 });
         return { op: 'registerSession' };
       case 1:
+        if (rng.below(2) === 0) return this.#clusterCommand();
         return { op: 'closeSession', session: this.#anySender()?.session ?? 5 };
       case 2: {
         const words = [{ name: 'voters', value: rng.below(4) === 0 ? '' : `${rng.below(9)}` }];
@@ -130,6 +131,19 @@ export class History {
       default:
         return this.#append();
     }
+  }
+
+  /** A change of the listings, or of an alarm, which is soon cleared again. */
+  #clusterCommand(): Command {
+    const rng = this.#rng;
+    const [tag, member] = [this.#tag(), 2n ** 63n];
+    if (rng.below(4) > 0) {
+      return { op: 'setAlarm', tag, type: 'NOSPACE', member, isRaised: rng.below(8) === 0 };
+    }
+    const listings = [
+      { id: member, peerId: 'p', peerUrls: ['u'], clientUrls: [], isLearner: true },
+    ];
+    return { op: 'setListings', tag, index: 0, listings };
   }
 
   #deletion(): DeleteRangeOp {

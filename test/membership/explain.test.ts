@@ -49,7 +49,7 @@ test('a rest names its rule, its evidence, and nothing that would come after', (
 test('each kind of step has a line', () => {
   const rows: readonly [PlannerInput, readonly string[]][] = [
     [world([1], [2, 3]), ['promote s2', 'promote s3']],
-    [world([1, 2], []), ['make s2 a learner']],
+    [world([1, 2, 3, 4], []), ['make s4 a learner']],
     [
       world([1, 2, 3, 4, 5], [], { 2: longDead, 3: longDead }),
       ['make s2 a learner', 'make s3 a learner'],

@@ -250,7 +250,7 @@ export class HealingModel {
       (id) => this.#isUp(id) && (before.voters.length === 1 || before.voters.includes(id)),
     );
     if (sure.length * 2 <= voters.length) this.faults.push(`no quorum: ${last}`);
-    if (voters.length % 2 === 0 && voters.join() !== before.voters.join()) {
+    if (voters.length % 2 === 0 && voters.length > 2 && voters.join() !== before.voters.join()) {
       this.faults.push(`an even number: ${last}`);
     }
     const least = Math.min(before.voters.length, input.policy.votersLeast);

@@ -47,11 +47,11 @@ test('each step leaves an odd number of voters', () => {
 test('one that is about to be a standby is waited for, unless the operator will not wait', () => {
   const input = world([1, 2, 3], [4], { 4: young });
   assert.is(step(input, 3), 'wait: s4 will soon be ready to replace it');
-  assert.is(step(input, 3, true), '-3 -2');
+  assert.is(step(input, 3, true), '-3');
   const behind = { ...young, matchIndex: 3 };
   const late = world([1, 2, 3], [4], { 4: behind });
   assert.is(step(late, 3), 'wait: s4 is still catching up to replace it');
-  assert.is(step(late, 3, true), '-3 -2');
+  assert.is(step(late, 3, true), '-3');
   assert.is(step(world([1, 2, 3, 4, 5], [6], { 6: behind }), 5), '-5 -4', 'three are enough');
   assert.match(step(world([1, 2, 3], [4], { 4: silent }), 3), /s4 is still catching up/);
   assert.match(step(world([1, 2, 3], [4], { 4: dead }), 3), /start another server first/);
@@ -60,12 +60,12 @@ test('one that is about to be a standby is waited for, unless the operator will 
 test('fewer voters than the least are left only by force', () => {
   const least = (votersLeast: number) => ({ policy: { ...defaultPolicy, votersLeast } });
   const rows: readonly [string, PlannerInput, MemberId, boolean, string | RegExp][] = [
-    ['three to one', world([1, 2, 3], []), 3, false, /1 of 3 voters would remain.*remove --force/],
+    ['three to two', world([1, 2, 3], []), 3, false, /2 of 3 voters would remain.*remove --force/],
     ['and a dead one', world([1, 2, 3], [], { 3: dead }), 3, false, /start another server first/],
     ['and the leader: it need not hand over for that', world([1, 2, 3], []), 1, false, /--force/],
-    ['by force', world([1, 2, 3], []), 3, true, '-3 -2'],
-    ['the dead one by force', world([1, 2, 3], [], { 3: dead }), 3, true, 'x3 -2'],
-    ['by a policy that reports it', world([1, 2, 3], [], {}, least(1)), 3, false, '-3 -2'],
+    ['by force', world([1, 2, 3], []), 3, true, '-3'],
+    ['the dead one by force', world([1, 2, 3], [], { 3: dead }), 3, true, 'x3'],
+    ['by a policy that reports it', world([1, 2, 3], [], {}, least(1)), 3, false, '-3'],
     ['five to three', world([1, 2, 3, 4, 5], []), 5, false, '-5 -4'],
     [
       'five to three when five are the least',
@@ -81,6 +81,13 @@ test('fewer voters than the least are left only by force', () => {
     if (typeof expected === 'string') assert.is(text, expected, what);
     else assert.match(text, expected, what);
   }
+});
+
+test('the only voter is removed by force, after a standby has got a vote', () => {
+  assert.is(step(world([1], [2]), 1, true), '+2');
+  assert.is(step(world([1, 2], []), 1, true), 'hand over');
+  assert.match(step(world([1], [2], { 2: young }), 1, true), /^wait/);
+  assert.match(step(world([1], [2], { 2: silent }), 1, true), /only voter/);
 });
 
 test('a removal is refused where nobody could decide afterwards', () => {

@@ -63,13 +63,18 @@ test('voters step back from even numbers, and when fewer are wanted', () => {
   const three = { policy: { ...defaultPolicy, votersWanted: 3 } };
   const one = { policy: { ...defaultPolicy, votersWanted: 1, votersLeast: 1 } };
   const rows: readonly [string, PlannerInput, string | RegExp][] = [
-    ['two founding members', world([1, 2], []), '-2'],
+    ['two stay', world([1, 2], []), /no learner to promote/],
+    ['unless one is wanted', world([1, 2], [], {}, one), '-2'],
     ['the silent one of four', world([1, 2, 3, 4], [], { 2: silent }), '-2'],
     ['of equals the youngest', world([1, 2, 3, 4], []), '-4'],
     ['the furthest behind', world([1, 2, 3, 4], [], { 3: { ...well, matchIndex: 99 } }), '-3'],
     ['five when three are wanted', world([1, 2, 3, 4, 5], [6], {}, three), '-5 -4'],
     ['to one by the word of the operator', world([1, 2, 3], [], {}, one), '-3 -2'],
-    ['not when the one that stays is no majority', world([1, 2], [], { 2: silent }), /only 1 of 2/],
+    [
+      'not when the one that stays is no majority',
+      world([1, 2], [], { 2: silent }, one),
+      /only 1 of 2/,
+    ],
   ];
   for (const [what, input, expected] of rows) {
     const text = reported(input);

@@ -7,7 +7,7 @@ import { Rng } from '../../src/base/rng.js';
 import * as messages from '../../src/front/etcd/etcd-messages.js';
 import type { Fields, MessageOf, MessageType, Writable } from '../../src/grpc/protobuf.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
-import { RandomCalls } from '../etcd/random-calls.js';
+import { RandomCalls, send } from '../etcd/random-calls.js';
 
 /** The range of all keys. */
 const allKeys = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
@@ -55,12 +55,10 @@ export class Contents extends EtcdClient {
 
   /** Makes random calls. They leave keys below `a` alone, and compact nothing. */
   async random(seed: number, count: number): Promise<void> {
-    const calls = new RandomCalls(new Rng(seed));
-    for (let i = 0; i < count; i++) {
-      const { method, types, request } = calls.next();
-      if (method === 'KV/Compact' || method === 'KV/Range') continue;
-      await this.call(method, types, request as never);
-    }
+    const calls = new RandomCalls(new Rng(seed), {
+      only: /^(KV|Lease)\/(?!Compact|Range|LeaseKeepAlive)/,
+    });
+    for (let i = 0; i < count; i++) await send(this, calls.next());
   }
 
   async compact(revision: number): Promise<void> {

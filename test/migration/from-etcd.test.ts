@@ -83,10 +83,10 @@ testWithEtcd('users, and keys or values beyond the limits, are refused', () =>
       await etcd.ctl('snapshot', 'save', `${folder}/db`);
       return refusal(restoreBackup(`${folder}/db`, { data, ...small, ...words }, quiet));
     };
-    await theirs.put(`long\n${'k'.repeat(4092)}`, '');
+    await theirs.put(`long\n${'k'.repeat(2 ** 21 - 4)}`, '');
     assert.match(
       await restore(),
-      /^key "long k+…" has 4097 bytes, and Quorate allows 4096: delete/,
+      /^key "long k+…" has 2097153 bytes, and Quorate allows 2097152: delete/,
     );
     await etcd.ctl('del', '--prefix', 'long');
     await theirs.compact(await theirs.revision());

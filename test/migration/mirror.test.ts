@@ -171,8 +171,8 @@ testWithEtcd('the command replaces keys only if it may, and names what does not 
 
     await theirs.put('large', new Uint8Array(1_200_000));
     assert.match(await new Running(stage, true).ended, /^the value of key large has 1200000 bytes/);
-    await theirs.put('k'.repeat(5000), '');
-    assert.match(await new Running(stage, true).ended, /^key k+… has 5000 bytes/);
+    await theirs.put('k'.repeat(2_100_000), '');
+    assert.match(await new Running(stage, true).ended, /^key k+… has 2100000 bytes/);
     await etcd.kill();
     assert.match(await new Running(stage, true).ended, /^cannot read etcd at .*ECONNREFUSED/);
   }),

@@ -7,7 +7,7 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createServer } from '../../src/server/embed.js';
-import { etcdutl, RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
+import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { quorate } from '../process/commands.js';
 import { withFolder } from '../server/with-folder.js';
 import { Contents } from './contents.js';
@@ -17,13 +17,6 @@ async function run(...words: string[]): Promise<string> {
   const { code, out, err } = await quorate(words, { millis: 60_000 });
   assert.is(code, 0, err);
   return out;
-}
-
-async function etcdFrom(file: string): Promise<RealEtcd> {
-  // This checks the structure of the file.
-  await etcdutl('snapshot', 'status', file);
-  await etcdutl('snapshot', 'restore', file, '--data-dir', `${file}.etcd`);
-  return RealEtcd.start(`${file}.etcd`);
 }
 
 testWithEtcd('etcd has the keys, the history and the leases, and goes on from there', () =>
@@ -51,7 +44,7 @@ testWithEtcd('etcd has the keys, the history and the leases, and goes on from th
     assert.equal(fs.readdirSync(folder), ['db', 'quorate']);
     assert.is(fs.statSync(`${folder}/db`).mode & 0o777, 0o600);
 
-    await using etcd = await etcdFrom(`${folder}/db`);
+    await using etcd = await RealEtcd.restore(`${folder}/db`);
     using theirs = new Contents(etcd.address);
     for (const at of [first - 1, first, first + 5, 0]) {
       assert.is(await theirs.keys(at), await ours.keys(at), `revision ${at}`);
@@ -83,7 +76,7 @@ testWithEtcd('there and back without a write, the revision does not go back', ()
     await run('snapshot', 'save', `${folder}/back`, '--format', 'etcd', ...data);
     assert.match(await run('snapshot', 'verify', `${folder}/back`), /1 to 1000000000000, 1 key, /);
 
-    await using etcd = await etcdFrom(`${folder}/back`);
+    await using etcd = await RealEtcd.restore(`${folder}/back`);
     using after = new Contents(etcd.address);
     assert.is(await after.revision(), 1e12);
     assert.is(await after.keys(2), await before.keys(2));

@@ -24,7 +24,7 @@ const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-empty-version',
-    file: 'src/front/etcd/cluster-service.ts',
+    file: 'src/front/etcd/maintenance-service.ts',
     from: 'version: etcdVersion,',
     to: "version: '',",
     killer: version,
@@ -32,7 +32,7 @@ const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-own-version',
-    file: 'src/front/etcd/cluster-service.ts',
+    file: 'src/front/etcd/maintenance-service.ts',
     from: "etcdVersion = '3.6.14'",
     to: "etcdVersion = '0.1.0'",
     killer: version,
@@ -100,8 +100,8 @@ const watches: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-event-promises-the-newest-revision',
     file: watch,
-    from: 'watch.changes = [];',
-    to: 'watch.changes = []; revision = this.#context.replica.revision;',
+    from: 'const events = watch.changes;',
+    to: 'const events = watch.changes; revision = this.#context.replica.revision;',
     killer: worlds,
     why: 'a client resumes behind events that it has not received',
   },

@@ -122,7 +122,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'range-cut-short',
     traps: [],
-    file: 'src/front/etcd/kv-service.ts',
+    file: 'src/front/etcd/whole-ranges.ts',
     from: 'return result.more && result.keys',
     to: 'return !result.more && op.limit < 0 && result.keys',
     killer: { file: etcdTest, test: 'a range of any size' },

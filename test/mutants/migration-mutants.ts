@@ -13,10 +13,10 @@ const mirrorTest = 'migration/mirror.test.ts';
 /** Rules of the migration, each broken. */
 export const migrationMutants: readonly Mutant[] = [
   {
-    name: 'migrated-history-begins-with-two-changes-of-a-key',
+    name: 'history-begins-with-two-changes-of-a-key',
     traps: [],
     file: 'src/machine/keys/key-values.ts',
-    from: '    if (old?.modRevision === modRevision) return modRevision + 1;\n',
+    from: ' && !isSecond',
     to: '',
     killer: { file: 'machine/importing.test.ts', test: 'two changes of a key in one revision' },
     why: 'after a compaction at that revision, no server can load its snapshot',

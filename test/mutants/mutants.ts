@@ -23,6 +23,7 @@ import { integrityMutants } from './integrity-mutants.js';
 import { keyMutants } from './key-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { lockMutants } from './lock-mutants.js';
+import { maintenanceMutants } from './maintenance-mutants.js';
 import { membershipMutants } from './membership-mutants.js';
 import { migrationMutants } from './migration-mutants.js';
 import type { Mutant } from './mutant.js';
@@ -53,6 +54,7 @@ export const mutants: readonly Mutant[] = [
   ...keyMutants,
   ...leaseMutants,
   ...migrationMutants,
+  ...maintenanceMutants,
   ...lockMutants,
   ...queueMutants,
   ...watchMutants,

@@ -202,7 +202,7 @@ test('members remove takes a server out; inspect reads what a stopped server hol
   assert.is(inUse.code, 1);
   assertLines(inUse.err, [/in use by process \d+: stop that server first$/m]);
   const words = ['members', 'remove', removed.name];
-  await refused(words, 1, /1 of 3 voters would remain, .* or use members remove --force/);
+  await refused(words, 1, /2 of 3 voters would remain, .* or use members remove --force/);
   assert.match(await done([...words, '--force']), new RegExp(removed.name));
   assert.is(await removed.exit(), 0);
   const rows = (await done(['inspect', removed.data])).trimEnd().split('\n').map(parse);

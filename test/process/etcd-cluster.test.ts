@@ -155,23 +155,71 @@ test('a server that is cut off ends its follows, and reports that it is not read
   await Promise.all([leader.start(), follower.start()]);
 });
 
-test('a new member joins, and only then can MemberRemove remove one of three', async () => {
-  const [leader, removed] = await roles();
-  const { member_id: ID } = (await removed.post('/v3/maintenance/status')).header;
-  const remove = () => leader.post('/v3/cluster/member/remove', { ID });
-  assert.match((await remove()).message, /start another server first/);
+/** The members as one server lists them: name, client URL and whether it is a learner. */
+async function listAt(member: Member): Promise<string> {
+  const list = await member.post('/v3/cluster/member/list', { linearizable: true });
+  const line = ({ name, clientURLs, isLearner }: Record<string, unknown>) =>
+    `${name} ${clientURLs} ${isLearner}`;
+  return list.members.map(line).sort().join();
+}
+
+function expectedList(learner?: Member): string {
+  const line = (one: Member) => `${one.name} http://${one.address} ${one === learner || undefined}`;
+  return members.map(line).sort().join();
+}
+
+async function idOf(member: Member): Promise<string> {
+  return (await member.post('/v3/maintenance/status')).header.member_id;
+}
+
+/** Removes a member through another one. */
+async function remove(at: Member, ID: string, member: Member): Promise<void> {
+  const answer = await at.post('/v3/cluster/member/remove', { ID });
+  members.splice(members.indexOf(member), 1);
+  await member.end('SIGKILL');
+  assert.is(answer.members?.length, members.length, answer.message);
+  assert.is(await listAt(at), expectedList());
+}
+
+test('a dead member is replaced as in etcd: remove, add, start, promote', async () => {
+  const [leader, follower, dead] = await roles();
+  await until('client URLs', async () => (await listAt(follower)) === expectedList());
+  const change = (what: string, body: object) => follower.post(`/v3/cluster/member/${what}`, body);
+  const deadId = await idOf(dead);
+  await dead.end('SIGKILL');
+  await remove(follower, deadId, dead);
+  assert.is(JSON.stringify(await leader.post('/v1/members')).match(/voter/g)?.length, 2);
+
   const added = new Member('d', await freePort(), await freePort());
+  assert.match((await change('add', { peerURLs: [leader.peerUrl] })).message, /already exists/);
+  assert.match((await change('add', { peerURLs: ['d:2380'] })).message, /URLs are invalid/);
+  // Both begin with the same listings, and neither is lost.
+  const [{ member: mistake }, { member: announced }] = await Promise.all([
+    change('add', { peerURLs: ['http://mistake:1'] }),
+    change('add', { peerURLs: ['http://old:1'], isLearner: true }),
+  ]);
+  const { ID } = announced;
+  assert.is((await change('remove', { ID: mistake.ID })).members.length, 3);
+  const updated = await change('update', { ID, peerURLs: [added.peerUrl] });
+  assert.equal(updated.members.at(-1), { ID, peerURLs: [added.peerUrl], isLearner: true });
+  assert.match((await change('promote', { ID })).message, /which is in sync with leader$/);
+
   members.push(added);
   await added.start('existing');
-  await until('a standby', async () =>
-    JSON.stringify(await leader.post('/v1/members')).includes('standby'),
-  );
-  const answer = await remove();
-  const listed = await leader.post('/v3/cluster/member/list', { linearizable: true });
-  const rest = members.filter((member) => member !== removed).map(({ name }) => name);
-  for (const { members: all } of [answer, listed]) {
-    assert.equal(all.map(({ name }: Member) => name).sort(), rest);
-  }
+  await until('a learner', async () => (await listAt(leader)) === expectedList(added));
+  await until('a promotion', async () => (await change('promote', { ID })).code === undefined);
+  assert.match((await change('promote', { ID })).message, /can only promote a learner member$/);
+  assert.equal([await listAt(added), await idOf(added)], [expectedList(), ID]);
+});
+
+test('a cluster shrinks to one member, but not to none', async () => {
+  const [leader, second, last] = await roles();
+  const [leaderId, secondId, lastId] = [await idOf(leader), await idOf(second), await idOf(last)];
+  await remove(last, leaderId, leader);
+  await remove(last, secondId, second);
+  const refused = await last.post('/v3/cluster/member/remove', { ID: lastId });
+  assert.match(refused.message, /not enough started members/);
+  assert.ok((await last.post('/v3/kv/put?text', { key: 'alone' })).header);
 });
 
 test.run();

@@ -240,7 +240,7 @@ test('too few voters are left by force alone', () => {
   stage.runner.remove(3, true, take);
   stage.pass(200);
   assert.equal(reported, ['CHANGE_REFUSED', 's3 removed by the operator: done']);
-  assert.equal(stage.configuration.voters, [1]);
+  assert.equal(stage.configuration.voters, [1, 2]);
 });
 
 test('one about to be a standby is waited for, and others are not held up by it', () => {

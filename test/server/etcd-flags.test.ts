@@ -20,7 +20,13 @@ function translated(line: string, more: Partial<EtcdStart> = {}) {
 }
 
 test('without flags, it has the ports and the folder of etcd', () => {
-  const flags = { id: 'default', data: 'default.etcd', mdns: false, open: true };
+  const flags = {
+    id: 'default',
+    data: 'default.etcd',
+    mdns: false,
+    open: true,
+    historyMib: 'auto',
+  };
   const ports = { listen: 'localhost:2380', etcdListen: 'localhost:2379' };
   assert.equal(translated(''), { flags: { ...flags, ...ports }, warnings: [] });
 });
@@ -32,7 +38,8 @@ test('a static pod is translated, and the rest is named', () => {
     --initial-advertise-peer-urls=https://10.0.0.1:2380 --listen-peer-urls=https://10.0.0.1:2380
     --initial-cluster=cp1=https://10.0.0.1:2380,cp2=https://10.0.0.2:2380,cp3=https://[fd00::3]:2380
     --listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379 --peer-client-cert-auth
-    --listen-metrics-urls=http://127.0.0.1:2381 --snapshot-count=10000 --auto-tls=false`;
+    --listen-metrics-urls=http://127.0.0.1:2381 --snapshot-count=10000 --auto-tls=false
+    --auto-compaction-retention=1h30m --max-txn-ops=1000 --max-request-bytes=10485760`;
   const environment = { ETCD_NAME: 'overridden', ETCD_ELECTION_TIMEOUT: '500' };
   assert.equal(translated(pod, { hasSecret: true, environment }), {
     flags: {
@@ -44,8 +51,15 @@ test('a static pod is translated, and the rest is named', () => {
       ...{ metricsListen: '127.0.0.1:2381', snapshotEntries: '10000' },
       ...{ electionTimeoutMin: '500', electionTimeoutMax: 1000 },
       watchProgressNotifyInterval: 65_000,
+      advertiseClientUrls: 'https://cp1.example:2379',
+      advertisePeerUrls: 'https://10.0.0.1:2380',
+      ...{ historyMib: 'auto', autoCompactionRetention: '5400000ms' },
+      ...{ maxTxnOps: '1000', maxRequestBytes: 4_194_304 },
     },
-    warnings: ['these settings have no effect: initial-corrupt-check, peer-client-cert-auth'],
+    warnings: [
+      'max-request-bytes is lowered to 4194304',
+      'these settings have no effect: initial-corrupt-check, peer-client-cert-auth',
+    ],
   });
 });
 

@@ -17,6 +17,7 @@ export const refusals = {
   duplicateKey: '3 etcdserver: duplicate key given in txn request',
   keyNotFound: '3 etcdserver: key not found',
   leaseNotFound: '5 etcdserver: requested lease not found',
+  lockWithoutLease: '2 etcdserver: requested lease not found',
   sessionExpired: '2 mutex: session is expired',
 } as const;
 

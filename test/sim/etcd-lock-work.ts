@@ -136,7 +136,7 @@ export class EtcdLockWork {
     this.#isBusy = true;
     const request = { name: text(lockName), lease: session.lease };
     this.#client.call(rpcs.lock, request, {
-      refusals: ['leaseNotFound', 'sessionExpired'],
+      refusals: ['lockWithoutLease', 'sessionExpired'],
       waitsForEver: rng.below(2) === 0,
       done: ({ key }, revision, since) => {
         this.#isBusy = false;
@@ -151,7 +151,8 @@ export class EtcdLockWork {
       },
       failed: (failure) => {
         this.#isBusy = false;
-        if (failure === 'leaseNotFound' || failure === 'sessionExpired') this.#lost(session.lease);
+        if (failure === 'lockWithoutLease' || failure === 'sessionExpired')
+          this.#lost(session.lease);
       },
     });
   }

@@ -227,6 +227,9 @@ export class MachineModel {
       return this.#lease(index, term, command);
     }
     if (command.op === 'writeZnodes') throw new Error('the model has no znodes');
+    if (command.op === 'setAlarm' || command.op === 'setListings') {
+      throw new Error(`no world sends ${command.op}`);
+    }
     const { tag } = command;
     if (tag === null) return this.#do(index, term, command);
     const session = this.#sessions.get(tag.session);

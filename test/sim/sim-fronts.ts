@@ -15,6 +15,7 @@ import { etcdApi } from '../../src/front/etcd/etcd-api.js';
 import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
+import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
 import type { ConnectionEnd } from './connection.js';
 import type { Network, Protocol } from './network.js';
 import type { SimProcess } from './sim-process.js';
@@ -68,6 +69,9 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     hash: (text: string) => createHash('sha256').update(text).digest(),
     random: () => rng.uint32(),
     // Both are small, so that watches often meet them.
+    txnOpsMax: 128,
+    requestBytesMax: 1_572_864,
+    storage: etcdStorage,
     progressMillis: 700,
     watchBytesMax: 500,
   };

@@ -41,6 +41,7 @@ const rows: readonly StateRow[] = [
     modRevision: 9,
     version: 2,
     lease: 3,
+    subRevision: 1,
     valueBytes: 8,
     part: bytesOf('valu'),
   },

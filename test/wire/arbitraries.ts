@@ -13,6 +13,7 @@ import type { Handshake } from '../../src/wire/peer/handshake.js';
 import type { ControlMessage, ForwardMessage } from '../../src/wire/peer/peer-messages.js';
 import { authCommand, authReply } from './auth-arbitraries.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
+import { clusterCommand, clusterReply } from './cluster-arbitraries.js';
 import { groupCommand, groupReply } from './group-arbitraries.js';
 import { keyCommandOp, keyCommandResult, put, putResult } from './key-arbitraries.js';
 import { leaseCommand, leaseReply } from './lease-arbitraries.js';
@@ -45,6 +46,7 @@ const putReply = fc
 export const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant('session' as const), session: counter, ...place }),
   fc.record({ kind: fc.constant('closed' as const), ...place }),
+  clusterReply,
   fc.record({ kind: fc.constant('policySet' as const), ...place }),
   fc.record({ kind: fc.constant('versionRaised' as const), version: counter, ...place }),
   fc.record({
@@ -117,6 +119,7 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
   }),
   leaseCommand(tag),
   znodeCommand(tag),
+  clusterCommand(tag),
   fc.record({
     op: fc.constant('setPolicy' as const),
     words: fc.array(fc.record({ name: line, value: line }), { maxLength: 4 }),

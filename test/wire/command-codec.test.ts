@@ -5,7 +5,7 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { batchRecordsMax, commandBytesMax, txnOpsMax } from '../../src/base/limits.js';
+import { batchRecordsMax, commandBytesMax } from '../../src/base/limits.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { TxnOp } from '../../src/machine/commands/key-commands.js';
 import { peekRecord } from '../../src/machine/streams/stream-format.js';
@@ -338,9 +338,9 @@ test('a command that could not be written leaves nothing behind in the next', ()
 test('transactions are nested as deep as the machine checks, and no deeper', () => {
   const nested = (depth: number): TxnOp =>
     depth === 0 ? txn([], []) : txn([], [nested(depth - 1)]);
-  const deepest = { ...nested(txnOpsMax + 1), tag: null };
+  const deepest = { ...nested(129), tag: null };
   assert.equal(decodeCommand(encodeCommand(deepest)), deepest);
-  assert.throws(() => encodeCommand({ ...nested(txnOpsMax + 2), tag: null }), isWireError);
+  assert.throws(() => encodeCommand({ ...nested(130), tag: null }), isWireError);
   // As a peer without that limit would write it.
   const level = Buffer.from('0000' + '0100' + '0c', 'hex');
   const bytes = Buffer.concat([Buffer.from('0c0100', 'hex'), ...Array(100_000).fill(level)]);

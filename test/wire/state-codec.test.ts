@@ -14,6 +14,7 @@ import { decodeRows, StateChunks } from '../../src/wire/log/state-codec.js';
 import { logBase, reply } from './arbitraries.js';
 import { authRow } from './auth-arbitraries.js';
 import { bytes, counter, label, line, positive } from './basic-arbitraries.js';
+import { clusterRow } from './cluster-arbitraries.js';
 import { codecSuite } from './codec-suite.js';
 import { groupRow } from './group-arbitraries.js';
 import { leaseRow } from './lease-arbitraries.js';
@@ -25,6 +26,7 @@ const limit = fc.option(positive);
 
 /** Every kind of row. */
 const row: fc.Arbitrary<StateRow> = fc.oneof(
+  clusterRow,
   fc.record({
     kind: fc.constant('policy' as const),
     index: counter,
@@ -77,6 +79,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     modRevision: counter,
     version: counter,
     lease: counter,
+    subRevision: u32,
     valueBytes: u32,
     part: bytes,
   }),

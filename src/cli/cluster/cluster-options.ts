@@ -83,7 +83,7 @@ export function addCluster(program: Command): void {
     .command('remove')
     .argument('<name>', 'name or member id', readName)
     .description('remove a member from the cluster')
-    .option('--force', 'even if only one voter is left')
+    .option('--force', 'even if fewer than three voters are left')
     .addHelpText('after', examples('members remove server3', 'members remove server3 --force'))
     .action((name: string, options: { force?: true }, command: Command) => {
       const run = (commands: ClusterCommands, context: CommandContext): Promise<void> =>

@@ -9,12 +9,15 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { commandBytesMax, keyBytesMax, leasesPerCommandMax, txnOpsMax } from '../../base/limits.js';
+import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../base/limits.js';
 import type { Client } from '../../client/client.js';
 import type { KeyAction } from '../../client/types/key-shapes.js';
 import type { SourceKey } from '../../server/migration/etcd-source.js';
 import { CommandError } from '../base/faults.js';
 import { shownKey } from '../text/notation.js';
+
+/** Most operations that are sent together. */
+const batchOpsMax = 128;
 
 /** A key as it must be. Version 0: it must not exist. */
 export type Change = Pick<SourceKey, 'key' | 'value' | 'lease' | 'version'>;
@@ -115,7 +118,7 @@ export class MirrorTarget {
     for (const change of new Map(changes.map((each) => [textOf(each.key), each])).values()) {
       checkKey(change.key);
       const more = 2 * change.key.length + change.value.length;
-      if (batch.length === txnOpsMax || bytes + more > commandBytesMax / 2) {
+      if (batch.length === batchOpsMax || bytes + more > commandBytesMax / 2) {
         await this.#write(batch, seconds);
         batch = [];
         bytes = 0;
@@ -129,8 +132,8 @@ export class MirrorTarget {
   /** Grants the leases that are missing. */
   async grant(leases: readonly LeaseId[], seconds: LeaseSeconds): Promise<void> {
     const missing = [...new Set(leases)].filter((id) => id !== 0 && !this.#leases.has(id));
-    for (let at = 0; at < missing.length; at += txnOpsMax) {
-      const some = missing.slice(at, at + txnOpsMax);
+    for (let at = 0; at < missing.length; at += batchOpsMax) {
+      const some = missing.slice(at, at + batchOpsMax);
       // etcd first: its errors must not leave a grant under way.
       const durations = await Promise.all(some.map(seconds));
       const grants = some.map(async (lease, i) => {

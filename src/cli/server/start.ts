@@ -33,7 +33,6 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--no-cert-users', 'do not take the name in a client certificate as its user')
     .option('--token-ttl <ms>', 'time until an unused token expires (default: 300000)')
     .option('--bcrypt-cost <n>', 'cost of password hashes (default: 10)')
-    .option('--watch-progress-notify-interval <ms>', "for etcd's watches (default: 600000)")
     .addOption(listed('--mode <mode>', 'not needed: all protocols are always served', modes))
     .option('--config <file>', 'YAML file with settings')
     .option('-l, --leader', 'create a cluster without searching for one')
@@ -67,7 +66,20 @@ export function addStart(program: Command, ending: Ending): void {
       const { runServer } = await import('../../server/process/run.js');
       ending.code = await runServer(givenFlags(command));
     });
+  addEtcdOptions(start);
   addZooKeeperOptions(start);
+}
+
+function addEtcdOptions(start: Command): void {
+  start
+    .option('--watch-progress-notify-interval <ms>', "for etcd's watches (default: 600000)")
+    .option('--advertise-client-urls <urls>', "client URLs that etcd's clients are told")
+    .option('--advertise-peer-urls <urls>', "peer URLs that etcd's clients are told")
+    .option('--max-txn-ops <n>', "operations in a transaction of etcd's API (default: 128)")
+    .option('--max-request-bytes <n>', "largest write of etcd's API (default: 1572864)")
+    .option('--auto-compaction-mode <mode>', 'periodic (default) or revision')
+    .option('--auto-compaction-retention <n>', 'history to keep: 30m, hours, or revisions')
+    .option('--history-mib <n>', 'memory for the history of keys, if the policy sets none');
 }
 
 function addZooKeeperOptions(start: Command): void {

@@ -4,7 +4,6 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { txnOpsMax } from '../../base/limits.js';
 import {
   conditional,
   fenced,
@@ -15,15 +14,12 @@ import {
 } from '../../machine/commands/built-commands.js';
 import {
   type AddResult,
-  type Claim,
   type DeleteRangeResult,
   isReadOnly,
-  type KeyOp,
   type KeyValue,
   type PutResult as PutOutcome,
   type RangeOp,
   sequentialKey,
-  type TxnOp,
   type TxnResult,
 } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
@@ -145,9 +141,9 @@ export abstract class KeyCalls extends StreamCalls {
     const read = takes.txn.options(options);
     const { fence } = read;
     const txn = takes.txn.transaction(transaction);
-    const order = fencedTransaction(txn, fence);
+    const order = fenced(txn, fence);
     if (!isReadOnly(order)) {
-      const result = fence === undefined ? wasTransaction : wasFenced(txn);
+      const result = fence === undefined ? wasTransaction : wasFenced;
       return await this.write(() => ({
         order: once(order, read, 'txn', ''),
         options: read,
@@ -160,7 +156,7 @@ export abstract class KeyCalls extends StreamCalls {
     if (result.kind !== 'txn') throw strange(result.kind);
     const { succeeded, results } = result;
     if (fence === undefined) return { succeeded, results, revision };
-    const reported = reportedFenced(txn, result, revision);
+    const reported = reportedFenced(result, revision);
     if (reported === null || reported instanceof QuorateError)
       throw reported ?? strange(result.kind);
     return reported;
@@ -253,29 +249,6 @@ export abstract class KeyCalls extends StreamCalls {
   }
 }
 
-/** Fences a transaction. The fence is a transaction around it, so each list inside may have
- * one operation less: a full list is split. `reportedFenced` joins the results. */
-function fencedTransaction(txn: TxnOp, fence: Claim | undefined): TxnOp {
-  return fence === undefined ? txn : fenced(isFull(txn) ? inParts(txn) : txn, fence);
-}
-
-function isFull({ success, failure }: TxnOp): boolean {
-  return Math.max(success.length, failure.length) === txnOpsMax;
-}
-
-function inParts(txn: TxnOp): TxnOp {
-  // The fence uses up one place, and the list of parts as many as there are conditions. Each part
-  // gets what is left.
-  const left = txnOpsMax - 1 - txn.compares.length;
-  const size = Math.max(1, Math.min(txnOpsMax / 2, left));
-  const parted = (ops: readonly KeyOp[]): readonly KeyOp[] =>
-    Array.from({ length: Math.ceil(ops.length / size) }, (_, part) => {
-      const success = ops.slice(part * size, (part + 1) * size);
-      return { op: 'txn', compares: [], success, failure: [] };
-    });
-  return { ...txn, success: parted(txn.success), failure: parted(txn.failure) };
-}
-
 /** The revision and log position of a write. */
 type Place = Pick<PutResult, 'revision' | 'index' | 'term'>;
 
@@ -315,23 +288,18 @@ function wasTransaction(reply: DoneReply): TransactionResult | null {
 }
 
 /** @param txn the transaction without its fence */
-function wasFenced(txn: TxnOp) {
-  return (reply: DoneReply): TransactionResult | QuorateError | null =>
-    reply.kind === 'txn' ? reportedFenced(txn, reply, reply.revision) : null;
+function wasFenced(reply: DoneReply): TransactionResult | QuorateError | null {
+  return reply.kind === 'txn' ? reportedFenced(reply, reply.revision) : null;
 }
 
 /** Removes the fence from the result of a transaction. */
 function reportedFenced(
-  txn: TxnOp,
   { succeeded, results }: TxnResult,
   revision: number,
 ): TransactionResult | QuorateError | null {
   if (!succeeded) return fenceLost();
   const [inner] = results;
-  if (inner?.kind !== 'txn') return null;
-  if (!isFull(txn)) return reported(inner, revision);
-  const whole = inner.results.flatMap((part) => (part.kind === 'txn' ? part.results : []));
-  return reported({ ...inner, results: whole }, revision);
+  return inner?.kind === 'txn' ? reported(inner, revision) : null;
 }
 
 function reported({ succeeded, results }: TxnResult, revision: number): TransactionResult {

@@ -1,150 +1,205 @@
 /**
- * etcd's Cluster and Maintenance services.
+ * etcd's Cluster service. Servers join and get their votes by themselves, so MemberAdd,
+ * MemberPromote and MemberUpdate only change how members are listed (listed-members.ts).
  */
 
+import type { ErrorInfo } from '../../base/errors.js';
+import { utf8Length } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
-import { type ClientPath, type Method, type Service, unary } from '../../grpc/methods.js';
+import { type Call, type ClientPath, type Service, unary } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { ClusterStatus, MemberStatus } from '../../wire/client/client-messages.js';
-import { statusFor } from '../grpc/api.js';
-import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcdErrors } from './etcd-errors.js';
+import { type Listing, listingLimits } from '../../machine/commands/cluster-commands.js';
 import {
-  AlarmRequest,
-  AlarmResponse,
-  DowngradeRequest,
-  Empty,
-  HeaderOnly,
+  formatAddress,
+  hostOf,
+  isLoopbackHost,
+  isWildcardHost,
+  portOf,
+} from '../../wire/bytes/addresses.js';
+import { statusFor } from '../grpc/api.js';
+import type { EtcdContext } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+import {
   type Member,
+  MemberAddRequest,
+  MemberAddResponse,
   MemberListRequest,
   MemberListResponse,
   MemberRequest,
-  MoveLeaderRequest,
-  StatusResponse,
+  MemberUpdateRequest,
 } from './etcd-messages.js';
+import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.js';
 
-/** The version that clients receive. They compare three numbers. */
-export const etcdVersion = '3.6.14';
-const storageVersion = '3.6.0';
+type ListCall = Call<Writable<typeof MemberListResponse.fields>>;
 
-/** The number of the alarm NOSPACE. */
-const noSpace = 1;
-
-/** The methods of Cluster by their names. */
+/** The methods by their names. */
 export function clusterService(context: EtcdContext): Service {
-  const { replica } = context;
+  const answer = (call: ListCall) => (): void => call.reply(listFor(context, call.client));
   return {
     MemberList: unary(MemberListRequest, MemberListResponse, ({ linearizable }, call) => {
-      const answer = (): void => {
-        call.reply({ header: context.header(0), members: membersFor(context, call.client) });
+      if (linearizable) context.whenCurrent(call, answer(call));
+      else answer(call)();
+    }),
+
+    MemberAdd: unary(MemberAddRequest, MemberAddResponse, ({ peerURLs, isLearner }, call) => {
+      const peerUrls = checkedUrls(peerURLs);
+      const id = idOf(`${peerUrls} ${context.options.random()}`, context.options);
+      const add = (all: readonly ListedMember[]): Change => {
+        if (isAnyTaken(peerUrls, all)) return etcdErrors.peerUrlExists;
+        if (all.length >= listingLimits.listings) return etcdErrors.tooManyLearners;
+        return [...listingsOf(all), { id, peerId: '', peerUrls, clientUrls: [], isLearner }];
       };
-      // The cheapest read that waits until this server is up to date.
-      if (linearizable)
-        replica.leases({ after: 0, limit: 1 }, 'linearizable', orFail(call, answer));
-      else answer();
+      change(context, call, add, () => {
+        const member = { ID: id, peerURLs: peerUrls, isLearner };
+        call.reply({ ...listFor(context, call.client), member });
+      });
+    }),
+
+    MemberUpdate: unary(MemberUpdateRequest, MemberListResponse, ({ ID, peerURLs }, call) => {
+      const peerUrls = checkedUrls(peerURLs);
+      const update = ofOne(ID, ({ listing }, others) => {
+        return isAnyTaken(peerUrls, others) ? etcdErrors.peerUrlExists : [{ ...listing, peerUrls }];
+      });
+      change(context, call, update, answer(call));
+    }),
+
+    MemberPromote: unary(MemberRequest, MemberListResponse, ({ ID }, call) => {
+      const promote = ofOne(ID, (one) => {
+        if (!isLearner(one)) return etcdErrors.notLearner;
+        if (one.member === null || one.member.role === 'learner') return etcdErrors.learnerNotReady;
+        return [{ ...one.listing, isLearner: false }];
+      });
+      change(context, call, promote, answer(call));
     }),
 
     MemberRemove: unary(MemberRequest, MemberListResponse, ({ ID }, call) => {
-      const member = memberWith(context, ID);
-      if (member === undefined) throw new GrpcFailure(etcdErrors.memberNotFound);
-      const answer = orFail(call, () => {
-        const all = membersFor(context, call.client);
-        const members = all.filter((each) => each.ID !== context.idOf(member.peerId));
-        call.reply({ header: context.header(0), members });
-      });
-      const name = String(member.memberId);
-      replica.operate({ type: 'removeMember', name, force: false }, answer);
+      remove(context, ID, call);
     }),
-
-    MemberAdd: refusing(etcdErrors.joinsByItself),
-    MemberPromote: refusing(etcdErrors.joinsByItself),
-    MemberUpdate: refusing(etcdErrors.joinsByItself),
   };
 }
 
-function membersFor(
+/** New listings, or why the call fails. */
+type Change = readonly Listing[] | GrpcError;
+
+/** Changes the listings. It begins again if another change comes first. */
+function change<R>(
   context: EtcdContext,
-  client: ClientPath,
-): readonly Writable<typeof Member.fields>[] {
-  return statusFor(context.replica, client).members.map(({ peerId, name, addresses, role }) => {
-    const urls = addresses.map((address) => `${client.usesTls ? 'https' : 'http'}://${address}`);
-    const isLearner = role === 'learner';
-    return { ID: context.idOf(peerId), name, peerURLs: urls, clientURLs: urls, isLearner };
+  call: Call<R>,
+  changed: (all: readonly ListedMember[]) => Change,
+  done: () => void,
+): void {
+  context.whenCurrent(call, () => {
+    const listings = changed(listedMembers(context.replica, context.options));
+    if ('code' in listings) return call.fail(listings);
+    const failed = (error: ErrorInfo): void => {
+      if (error.code === 'CONFLICT' && !call.isOver) change(context, call, changed, done);
+      else call.fail(etcdError(error));
+    };
+    const { index } = context.state.listings;
+    context.execute({ op: 'setListings', index, listings }, call, done, failed);
   });
 }
 
-function memberWith(context: EtcdContext, id: number | bigint): MemberStatus | undefined {
-  const wanted = BigInt.asUintN(64, BigInt(id));
-  return context.replica.status().members.find(({ peerId }) => context.idOf(peerId) === wanted);
-}
-
-/** The methods of Maintenance by their names. */
-export function maintenanceService(context: EtcdContext): Service {
-  const { replica } = context;
-  return {
-    Status: unary(Empty, StatusResponse, (_request, call) => {
-      const status = replica.status();
-      const { term, appliedIndex, commitIndex, members, self } = status;
-      const leader = members.find(({ memberId }) => memberId === status.leader?.memberId);
-      const { used = 0, limit = 0 } = replica.usages().find(({ name }) => name === 'state') ?? {};
-      call.reply({
-        header: context.header(),
-        version: etcdVersion,
-        storageVersion,
-        dbSize: Math.ceil(used),
-        dbSizeInUse: Math.ceil(used),
-        dbSizeQuota: limit,
-        leader: leader === undefined ? 0 : context.idOf(leader.peerId),
-        raftIndex: commitIndex,
-        raftTerm: term,
-        raftAppliedIndex: appliedIndex,
-        errors: errorsOf(status),
-        isLearner: members.some(({ memberId, role }) => {
-          return memberId === self.memberId && role === 'learner';
-        }),
-      });
-    }),
-
-    // Alarms begin and end with their cause. So a request to end one only lists them.
-    Alarm: unary(AlarmRequest, AlarmResponse, ({ action }, call) => {
-      if (action === 1) throw new GrpcFailure(etcdErrors.notSupported);
-      const alarms = membersWithoutSpace(context).map(({ peerId }) => {
-        return { memberID: context.idOf(peerId), alarm: noSpace };
-      });
-      call.reply({ header: context.header(), alarms });
-    }),
-
-    Defragment: unary(Empty, HeaderOnly, (_request, call) => call.reply({})),
-
-    MoveLeader: unary(MoveLeaderRequest, HeaderOnly, ({ targetID }, call) => {
-      if (replica.status().self.role !== 'leader') throw new GrpcFailure(etcdErrors.notLeader);
-      const target = memberWith(context, targetID);
-      if (target?.role !== 'voter') throw new GrpcFailure(etcdErrors.badTransferee);
-      const answer = orFail(call, () => call.reply({}));
-      replica.operate({ type: 'transferLeader', to: String(target.memberId) }, answer);
-    }),
-
-    Downgrade: unary(DowngradeRequest, HeaderOnly, ({ action }, call) => {
-      call.fail(action === 2 ? etcdErrors.noDowngrade : etcdErrors.invalidDowngrade);
-    }),
+/** A change that replaces the listing of one member. */
+function ofOne(
+  id: number | bigint,
+  changed: (one: ListedMember, others: readonly ListedMember[]) => Change,
+): (all: readonly ListedMember[]) => Change {
+  return (all) => {
+    const one = memberWith(all, id);
+    if (one === undefined) return etcdErrors.memberNotFound;
+    const others = all.filter((each) => each !== one);
+    const listings = changed(one, others);
+    return 'code' in listings ? listings : [...listingsOf(others), ...listings];
   };
 }
 
-/** Members with a full disk, and this one if its state has reached a limit. */
-function membersWithoutSpace({ replica }: EtcdContext): readonly MemberStatus[] {
-  const { members, self } = replica.status();
-  const limits = replica.usages().filter(({ name }) => name.startsWith('state'));
-  const isFull = limits.some(({ used, limit }) => used >= limit);
-  return members.filter(
-    ({ disk, peerId }) => disk === 'full' || (isFull && peerId === self.peerId),
+function remove(context: EtcdContext, id: number | bigint, call: ListCall): void {
+  let removed: ListedMember;
+  // A member's listing is stored first. Otherwise its announcement could be open again afterwards.
+  const prepare = ofOne(id, (one) => {
+    removed = one;
+    return one.member === null ? [] : [one.listing];
+  });
+  change(context, call, prepare, () => {
+    const answer = (): void => {
+      // This server may not have the new configuration yet.
+      const { header, members } = listFor(context, call.client);
+      call.reply({ header, members: members.filter(({ ID }) => ID !== removed.listing.id) });
+    };
+    if (removed.member === null) return answer();
+    // As in etcd, any number of voters may remain, as long as a majority of them answers.
+    const name = String(removed.member.memberId);
+    context.replica.operate({ type: 'removeMember', name, force: true }, (outcome) => {
+      if (outcome.ok) answer();
+      else if (outcome.error.code === 'NOT_FOUND') call.fail(etcdErrors.memberNotFound);
+      else if (outcome.error.code === 'CHANGE_REFUSED') call.fail(etcdErrors.notEnoughStarted);
+      else call.fail(etcdError(outcome.error));
+    });
+  });
+}
+
+/** Finds a member by the id in a request, which is read with a sign. */
+export function memberWith(
+  all: readonly ListedMember[],
+  id: number | bigint,
+): ListedMember | undefined {
+  return all.find(({ listing }) => listing.id === BigInt.asUintN(64, BigInt(id)));
+}
+
+/** Whether etcd's clients see a member as a learner. A standby is none, unless it was announced
+ * as one. */
+export function isLearner({ listing, member }: ListedMember): boolean {
+  return listing.isLearner || member?.role === 'learner';
+}
+
+function listingsOf(all: readonly ListedMember[]): readonly Listing[] {
+  return all.map(({ listing }) => listing);
+}
+
+/** @returns them sorted, as etcd does. @throws GrpcFailure */
+function checkedUrls(urls: readonly string[]): readonly string[] {
+  const isValid = (url: string): boolean =>
+    utf8Length(url) <= listingLimits.urlBytes && addressOf(url) !== null;
+  if (urls.length > 0 && urls.length <= listingLimits.urls && urls.every(isValid)) {
+    return urls.toSorted();
+  }
+  throw new GrpcFailure(etcdErrors.invalidUrls);
+}
+
+function isAnyTaken(urls: readonly string[], members: readonly ListedMember[]): boolean {
+  const taken = members.flatMap<string | null>(({ listing, member }) =>
+    listing.peerUrls.length > 0 ? listing.peerUrls.map(addressOf) : (member?.addresses ?? []),
   );
+  return urls.some((url) => taken.includes(addressOf(url)));
 }
 
-function errorsOf({ leader, self }: ClusterStatus): readonly string[] {
-  const errors = leader === null ? ['etcdserver: no leader'] : [];
-  return self.alarm === null ? errors : [...errors, self.alarm];
+function listFor(context: EtcdContext, client: ClientPath) {
+  const seen = statusFor(context.replica, client).members;
+  const listed = listedMembers(context.replica, context.options);
+  const members = listed.map((one): Writable<typeof Member.fields> => {
+    const { id, peerId, peerUrls, clientUrls } = one.listing;
+    const { name = '', addresses = [] } = seen.find((each) => each.peerId === peerId) ?? {};
+    // The one port of a server serves peers and clients.
+    const own = addresses.map((address) => `${client.usesTls ? 'https' : 'http'}://${address}`);
+    const given = clientUrls.flatMap((url) => reachable(url, addresses, client));
+    return {
+      ID: id,
+      name,
+      peerURLs: peerUrls.length > 0 ? peerUrls : own,
+      clientURLs: given.length > 0 ? given : own,
+      isLearner: isLearner(one),
+    };
+  });
+  return { header: context.header(0), members };
 }
 
-function refusing(error: GrpcError): Method {
-  return unary(Empty, HeaderOnly, (_request, call) => call.fail(error));
+/** The URLs by which a client can reach a listener. @param addresses those of its server */
+function reachable(url: string, addresses: readonly string[], client: ClientPath): string[] {
+  const address = addressOf(url) ?? '';
+  const host = hostOf(address);
+  if (!isWildcardHost(host)) return isLoopbackHost(host) && !client.isOnThisHost ? [] : [url];
+  const [scheme] = url.split(':');
+  const port = portOf(address);
+  return addresses.map((one) => `${scheme}://${formatAddress({ host: hostOf(one), port })}`);
 }

@@ -6,13 +6,14 @@ import type { ReplicaApi } from '../../replica/api.js';
 import { type Api, type Backend, isServing, type Page } from '../grpc/api.js';
 import { guarded } from '../grpc/guarded-calls.js';
 import { authService } from './auth-service.js';
-import { clusterService, etcdVersion, maintenanceService } from './cluster-service.js';
+import { clusterService } from './cluster-service.js';
 import { EtcdContext, type EtcdOptions } from './etcd-context.js';
 import { etcdError } from './etcd-errors.js';
 import { etcdRules } from './etcd-rules.js';
 import { kvService } from './kv-service.js';
 import { leaseService } from './lease-service.js';
 import { electionService, lockService } from './lock-service.js';
+import { etcdVersion, maintenanceService } from './maintenance-service.js';
 import { watchService } from './watch-service.js';
 
 /** Methods by the last parts of their paths. Source: etcd's file `rpc.proto`. */
@@ -58,6 +59,9 @@ const paths: Readonly<Record<string, string>> = {
   'maintenance/alarm': 'etcdserverpb.Maintenance/Alarm',
   'maintenance/status': 'etcdserverpb.Maintenance/Status',
   'maintenance/defragment': 'etcdserverpb.Maintenance/Defragment',
+  'maintenance/hash': 'etcdserverpb.Maintenance/Hash',
+  'maintenance/hashkv': 'etcdserverpb.Maintenance/HashKV',
+  'maintenance/snapshot': 'etcdserverpb.Maintenance/Snapshot',
   'lock/lock': 'v3lockpb.Lock/Lock',
   'lock/unlock': 'v3lockpb.Lock/Unlock',
   'election/campaign': 'v3electionpb.Election/Campaign',

@@ -4,18 +4,33 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import type { Order } from '../../machine/commands/built-commands.js';
+import type { Listings } from '../../machine/commands/cluster-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { ReplicaApi, StateView } from '../../replica/api.js';
 import type { Gate } from '../base/gate.js';
 import type { LocalState } from '../base/local-state.js';
 import type { ServerSession } from '../base/server-session.js';
-import type { Backend } from '../grpc/api.js';
+import { type Backend, orFailWith } from '../grpc/api.js';
 import { sessionOf } from '../grpc/guarded-calls.js';
-import { etcdError } from './etcd-errors.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
 import type { ResponseHeader } from './etcd-messages.js';
+import { idOf, listedMembers } from './listed-members.js';
+
+/** Long work in short steps. Null: a step without a result. The first step freezes the state. */
+export type Steps<T> = Generator<T | null, void>;
+
+/** Shows a state as etcd would store it. */
+export interface EtcdStorage {
+  /** The parts of a snapshot file, each with the number of bytes that follow it. The last part is
+   * the SHA-256 of all others, and is not counted. */
+  snapshot(state: StateView): Steps<{ readonly bytes: Uint8Array; readonly remaining: number }>;
+  /** etcd's hash of the keys at a revision, which must not be compacted. */
+  hash(state: StateView, revision: number): Steps<number>;
+}
 
 /** What etcd's API needs from its server. */
 export interface EtcdOptions {
@@ -28,6 +43,12 @@ export interface EtcdOptions {
   /** While this many bytes wait for a client's watches, further events stay in the store, not in
    * memory. @default 256 KiB */
   readonly watchBytesMax?: number;
+  /** Most comparisons, and most operations in each branch, of a transaction. For a nested one,
+   * subtract the longest list of each transaction around it. */
+  readonly txnOpsMax: number;
+  /** Largest request that writes, bytes. */
+  readonly requestBytesMax: number;
+  readonly storage: EtcdStorage;
 }
 
 /** Executes commands and makes response headers for the services. */
@@ -39,7 +60,9 @@ export class EtcdContext implements Backend {
   readonly clock: Clock;
   readonly options: EtcdOptions;
   #clusterId: bigint | null = null;
-  #memberId: bigint | null = null;
+  #memberId = 0n;
+  /** The listings from which `#memberId` comes. */
+  #listings: Listings | undefined | null = null;
 
   constructor({ replica, session, local, gate, clock }: Backend, options: EtcdOptions) {
     this.replica = replica;
@@ -48,12 +71,6 @@ export class EtcdContext implements Backend {
     this.gate = gate;
     this.clock = clock;
     this.options = options;
-  }
-
-  /** etcd's number for a cluster id or a peer id: 64 bits of its hash. */
-  idOf(text: string): bigint {
-    const { buffer, byteOffset } = this.options.hash(text);
-    return new DataView(buffer, byteOffset).getBigUint64(0);
   }
 
   /** A random id for a lease, from 2^32 to 2^53. Some clients use its lower 32 bits as a time to
@@ -65,10 +82,31 @@ export class EtcdContext implements Backend {
   /** The header of a response. @param revision 0: without one */
   header(revision: number = this.replica.revision): Writable<typeof ResponseHeader.fields> {
     const { clusterId, term } = this.replica;
-    this.#clusterId ??= clusterId === null ? null : this.idOf(clusterId);
-    this.#memberId ??= this.idOf(this.replica.status().self.peerId);
+    this.#clusterId ??= clusterId === null ? null : idOf(clusterId, this.options);
+    if (this.#listings !== this.replica.state?.listings) this.#findMemberId();
     const cluster_id = this.#clusterId ?? 0;
     return { cluster_id, member_id: this.#memberId, revision, raft_term: term };
+  }
+
+  #findMemberId(): void {
+    const { replica, options } = this;
+    const { peerId } = replica.status().self;
+    const own = listedMembers(replica, options).find(({ listing }) => listing.peerId === peerId);
+    this.#memberId = own?.listing.id ?? idOf(peerId, options);
+    this.#listings = replica.state?.listings;
+  }
+
+  /** The applied state. @throws GrpcFailure while this server is in no cluster */
+  get state(): StateView {
+    const { state } = this.replica;
+    if (state === null) throw new GrpcFailure(etcdErrors.noLeader);
+    return state;
+  }
+
+  /** Calls `done` when this server has applied all that was committed before. */
+  whenCurrent<R>(call: Call<R>, done: () => void): void {
+    // The cheapest linearizable read.
+    this.replica.leases({ after: 0, limit: 1 }, 'linearizable', orFail(call, done));
   }
 
   /** Adds a command of a client to the log. @param done called after it was applied here */
@@ -86,12 +124,4 @@ export class EtcdContext implements Backend {
 }
 
 /** Handles the outcome of a read. If it failed, the call ends with the error. */
-export function orFail<R, T>(
-  call: Call<R>,
-  done: (value: T) => void,
-): (outcome: Outcome<T>) => void {
-  return (outcome) => {
-    if (outcome.ok) done(outcome.value);
-    else call.fail(etcdError(outcome.error));
-  };
-}
+export const orFail = orFailWith(etcdError);

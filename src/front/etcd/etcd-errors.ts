@@ -27,7 +27,7 @@ export const etcdErrors = {
   memberNotFound: etcd(notFound, 'member not found'),
   tooManyKeys: etcd(
     resourceExhausted,
-    'quorate: in a transaction, or unless sorted by key, a range has at most 10,000 keys and 4 MiB',
+    'quorate: in a transaction, or unless sorted by key, a range has at most 100,000 keys and 64 MiB',
   ),
   tooManyBytes: etcd(
     resourceExhausted,
@@ -39,12 +39,26 @@ export const etcdErrors = {
   noDowngrade: etcd(failedPrecondition, 'no inflight downgrade job'),
   notLeader: etcd(failedPrecondition, 'not leader'),
   badTransferee: etcd(failedPrecondition, 'bad leader transferee'),
-  joinsByItself: {
-    code: statusCode.unimplemented,
-    message:
-      'quorate: members join and get their vote by themselves: start the server with --peers',
+  tooLarge: etcd(invalidArgument, 'request is too large'),
+  tooManyOps: etcd(invalidArgument, 'too many operations in txn request'),
+  tooManyRequests: etcd(resourceExhausted, 'too many requests'),
+  futureRevision: etcd(outOfRange, 'mvcc: required revision is a future revision'),
+  invalidUrls: etcd(invalidArgument, 'given member URLs are invalid'),
+  peerUrlExists: etcd(failedPrecondition, 'Peer URLs already exists'),
+  tooManyLearners: etcd(failedPrecondition, 'too many learner members in cluster'),
+  notLearner: etcd(failedPrecondition, 'can only promote a learner member'),
+  learnerNotReady: etcd(
+    failedPrecondition,
+    'can only promote a learner member which is in sync with leader',
+  ),
+  notEnoughStarted: etcd(
+    failedPrecondition,
+    're-configuration failed due to not enough started members',
+  ),
+  notRead: {
+    code: statusCode.deadlineExceeded,
+    message: 'quorate: the client has stopped reading',
   },
-  notSupported: { code: statusCode.unimplemented, message: 'quorate: not supported yet' },
 } as const satisfies Record<string, GrpcError>;
 
 /** Errors of the replica. If the outcome of a write is unknown, it must not suggest a retry. */
@@ -57,11 +71,12 @@ const byCode: Partial<Record<ErrorCode, GrpcError>> = {
   TIMEOUT: etcd(unavailable, 'request timed out'),
   DISCONNECTED: etcd(unavailable, 'request timed out, possibly due to connection lost'),
   BEHIND: etcd(unavailable, 'request timed out'),
-  OVERLOADED: etcd(resourceExhausted, 'too many requests'),
+  OVERLOADED: etcdErrors.tooManyRequests,
   STATE_FULL: etcd(resourceExhausted, 'mvcc: database space exceeded'),
   DISK_FAILED: etcd(resourceExhausted, 'mvcc: database space exceeded'),
-  TOO_LARGE: etcd(invalidArgument, 'request is too large'),
-  TOO_MANY_OPS: etcd(invalidArgument, 'too many operations in txn request'),
+  DAMAGED: etcd(statusCode.dataLoss, 'corrupt cluster'),
+  TOO_LARGE: etcdErrors.tooLarge,
+  TOO_MANY_OPS: etcdErrors.tooManyOps,
   DUPLICATE_KEY: etcd(invalidArgument, 'duplicate key given in txn request'),
   UNAUTHENTICATED: etcd(invalidArgument, 'user name is empty'),
   LOGIN_EXPIRED: etcd(statusCode.unauthenticated, 'invalid auth token'),
@@ -69,7 +84,7 @@ const byCode: Partial<Record<ErrorCode, GrpcError>> = {
   NOT_FOUND: etcdErrors.keyNotFound,
   LEASE_NOT_FOUND: etcdErrors.leaseNotFound,
   COMPACTED: etcdErrors.compacted,
-  FUTURE_REVISION: etcd(outOfRange, 'mvcc: required revision is a future revision'),
+  FUTURE_REVISION: etcdErrors.futureRevision,
 };
 
 /** An error of the replica as etcd's clients know it. */

@@ -243,7 +243,20 @@ export const MemberListResponse = new MessageType({
   members: repeated(message(2, Member)),
 });
 
-/** Request of MemberRemove. */
+export const MemberAddRequest = new MessageType({
+  peerURLs: repeated(string(1)),
+  isLearner: bool(2),
+});
+
+export const MemberAddResponse = new MessageType({
+  header,
+  member: message(2, Member),
+  members: repeated(message(3, Member)),
+});
+
+export const MemberUpdateRequest = new MessageType({ ID: id(1), peerURLs: repeated(string(2)) });
+
+/** Request of MemberRemove and MemberPromote. */
 export const MemberRequest = new MessageType({ ID: id(1) });
 
 export const MoveLeaderRequest = new MessageType({ targetID: id(1) });
@@ -264,6 +277,23 @@ export const AlarmRequest = new MessageType({
 export const AlarmResponse = new MessageType({
   header,
   alarms: repeated(message(2, new MessageType({ memberID: id(1), alarm: enumeration(2, alarms) }))),
+});
+
+export const HashKVRequest = new MessageType({ revision: int(1) });
+
+/** Response of HashKV, and with its first two fields that of Hash. */
+export const HashResponse = new MessageType({
+  header,
+  hash: int(2),
+  compact_revision: int(3),
+  hash_revision: int(4),
+});
+
+export const SnapshotResponse = new MessageType({
+  header,
+  remaining_bytes: int(2),
+  blob: bytes(3),
+  version: string(4),
 });
 
 export const StatusResponse = new MessageType({

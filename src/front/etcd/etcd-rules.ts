@@ -30,7 +30,7 @@ export const etcdRules: Readonly<Record<string, Rule>> = {
   Range: needs(messages.RangeRequest, (request) => needOf(rangeOp(request))),
   Put: needs(messages.PutRequest, (request) => needOf(putOp(request))),
   DeleteRange: needs(messages.DeleteRangeRequest, (request) => needOf(deleteRangeOp(request))),
-  Txn: needs(messages.TxnRequest, (request) => needOf(txnOp(request))),
+  Txn: needs(messages.TxnRequest, (request) => needOf(txnOp(request, Number.POSITIVE_INFINITY))),
   Watch: 'itself',
 
   LeaseGrant: () => [],

@@ -108,21 +108,45 @@ export function deleteRangeOp(request: DeleteRangeRequest): DeleteRangeOp {
   return { op: 'deleteRange', ...range, prevKv: request.prev_kv };
 }
 
-/** @throws GrpcFailure */
-export function txnOp(request: TxnRequest): TxnOp {
+/** @param opsMax see `EtcdOptions.txnOpsMax`. @throws GrpcFailure */
+export function txnOp({ compare, success, failure }: TxnRequest, opsMax: number): TxnOp {
+  const left = opsMax - Math.max(compare.length, success.length, failure.length);
+  if (left < 0) throw new GrpcFailure(etcdErrors.tooManyOps);
   return {
     op: 'txn',
-    compares: request.compare.map(compareOp),
-    success: request.success.map(keyOp),
-    failure: request.failure.map(keyOp),
+    compares: compare.map(compareOp),
+    success: success.map((op) => keyOp(op, left)),
+    failure: failure.map((op) => keyOp(op, left)),
   };
 }
 
-function keyOp(op: RequestOp): KeyOp {
+/** The bytes that etcd needs for an operation besides its keys and values, roughly. */
+const opBytes = 12;
+
+/** The size of an operation in etcd's log, roughly. */
+export function requestBytes(op: KeyOp): number {
+  if (op.op === 'put') return opBytes + op.key.length + (op.value?.length ?? 0);
+  if (op.op === 'range' || op.op === 'deleteRange') return rangeBytes(op);
+  assert(op.op === 'txn', 'etcd has no other operations');
+  let bytes = opBytes;
+  for (const compare of op.compares) {
+    bytes +=
+      rangeBytes(compare) + (compare.target.of === 'value' ? compare.target.value.length : 0);
+  }
+  for (const inner of op.success) bytes += requestBytes(inner);
+  for (const inner of op.failure) bytes += requestBytes(inner);
+  return bytes;
+}
+
+function rangeBytes({ key, end }: KeyRange): number {
+  return opBytes + key.length + (end?.length ?? 0);
+}
+
+function keyOp(op: RequestOp, opsMax: number): KeyOp {
   if (op.request_range !== undefined) return rangeOp(op.request_range);
   if (op.request_put !== undefined) return putOp(op.request_put);
   if (op.request_delete_range !== undefined) return deleteRangeOp(op.request_delete_range);
-  if (op.request_txn !== undefined) return txnOp(op.request_txn);
+  if (op.request_txn !== undefined) return txnOp(op.request_txn, opsMax);
   throw new GrpcFailure(etcdErrors.keyNotFound);
 }
 

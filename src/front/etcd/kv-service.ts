@@ -5,12 +5,7 @@
 import { assert } from '../../base/assert.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Service, unary } from '../../grpc/methods.js';
-import {
-  isReadOnly,
-  type KeyOp,
-  type KeyResult,
-  type TxnResult,
-} from '../../machine/commands/key-commands.js';
+import { isReadOnly, type KeyOp, type TxnResult } from '../../machine/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
 import { replyOf } from '../grpc/api.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
@@ -35,10 +30,12 @@ import {
   putResponse,
   rangeOp,
   rangeResponse,
+  requestBytes,
   txnOp,
   txnResponse,
 } from './key-requests.js';
 import { LongRanges } from './long-ranges.js';
+import { isCutShort, withWholeRanges } from './whole-ranges.js';
 
 /** The methods by their names. */
 export function kvService(context: EtcdContext): Service {
@@ -52,8 +49,12 @@ export function kvService(context: EtcdContext): Service {
         assert(result.kind === 'range', 'a range has a result of its kind');
         const header = context.header(revision);
         if (!isCutShort(op, result)) call.reply({ header, ...rangeResponse(result) });
-        else if (op.sortBy !== 'key') call.fail(etcdErrors.tooManyKeys);
-        else {
+        else if (op.sortBy !== 'key') {
+          withWholeRanges(context, { op, result, revision }, (whole) => {
+            if (isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
+            else call.reply({ header, ...rangeResponse(whole) });
+          });
+        } else {
           const fixed = { ...op, revision: op.revision || revision };
           longRanges.answer(fixed, call, { header, count: result.count });
         }
@@ -62,26 +63,31 @@ export function kvService(context: EtcdContext): Service {
     }),
 
     Put: unary(PutRequest, PutResponse, (request, call) => {
-      context.execute(putOp(request), call, (reply) => {
+      context.execute(limited(putOp(request), context), call, (reply) => {
         const result = replyOf(reply, 'put');
         call.reply({ header: context.header(result.revision), ...putResponse(result) });
       });
     }),
 
     DeleteRange: unary(DeleteRangeRequest, DeleteRangeResponse, (request, call) => {
-      context.execute(deleteRangeOp(request), call, (reply) => {
+      context.execute(limited(deleteRangeOp(request), context), call, (reply) => {
         const result = replyOf(reply, 'deleted');
         call.reply({ header: context.header(result.revision), ...deleteRangeResponse(result) });
       });
     }),
 
     Txn: unary(TxnRequest, TxnResponse, (request, call) => {
-      const op = txnOp(request);
+      const op = txnOp(request, context.options.txnOpsMax);
+      const writes = !isReadOnly(op);
       const answer = (result: TxnResult, revision: number): void => {
-        call.reply({ header: context.header(revision), ...txnResponse(op, result, revision) });
+        withWholeRanges(context, { op, result, revision }, (whole) => {
+          // After a write, an error would suggest that nothing was done.
+          if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
+          call.reply({ header: context.header(revision), ...txnResponse(op, whole, revision) });
+        });
       };
-      if (!isReadOnly(op)) {
-        context.execute(op, call, (reply) => {
+      if (writes) {
+        context.execute(limited(op, context), call, (reply) => {
           const result = replyOf(reply, 'txn');
           answer(result, result.revision);
         });
@@ -89,14 +95,17 @@ export function kvService(context: EtcdContext): Service {
       }
       const read = orFail(call, ({ revision, result }: KeysRead) => {
         assert(result.kind === 'txn', 'a transaction has a result of its kind');
-        if (isCutShort(op, result)) call.fail(etcdErrors.tooManyKeys);
-        else answer(result, revision);
+        answer(result, revision);
       });
-      replica.readKeys(op, 'linearizable', read);
+      const isLocal = isSerializable(request) && local.isCurrent;
+      replica.readKeys(op, isLocal ? 'stale' : 'linearizable', read);
     }),
 
     Compact: unary(CompactionRequest, HeaderOnly, ({ revision }, call) => {
-      if (revision < 1) throw new GrpcFailure(etcdErrors.compacted);
+      if (revision < 1) {
+        const isFirst = revision === 0 && context.state.keyChanges.compactedRevision === 0;
+        return isFirst ? call.reply({ header: context.header() }) : call.fail(etcdErrors.compacted);
+      }
       context.execute({ op: 'compactKeys', revision: counter(revision) }, call, () => {
         call.reply({ header: context.header() });
       });
@@ -104,13 +113,13 @@ export function kvService(context: EtcdContext): Service {
   };
 }
 
-/** Whether a range has fewer keys than the client asked for, because they do not fit one read. etcd
- * never does that, so clients would not notice it. */
-function isCutShort(op: KeyOp, result: KeyResult): boolean {
-  if (op.op === 'range' && result.kind === 'range') {
-    return result.more && result.keys.length !== (op.limit || -1);
-  }
-  if (op.op !== 'txn' || result.kind !== 'txn') return false;
-  const ops = result.succeeded ? op.success : op.failure;
-  return result.results.some((inner, at) => isCutShort(ops[at] as KeyOp, inner));
+/** Returns a write. @throws GrpcFailure if its request is too large */
+function limited<Op extends KeyOp>(op: Op, { options }: EtcdContext): Op {
+  if (requestBytes(op) <= options.requestBytesMax) return op;
+  throw new GrpcFailure(etcdErrors.tooLarge);
+}
+
+/** Whether a transaction may read what this server has, as each of its ranges may. */
+function isSerializable({ success, failure }: TxnRequest): boolean {
+  return [...success, ...failure].every((op) => op.request_range?.serializable === true);
 }

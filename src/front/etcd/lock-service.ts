@@ -7,11 +7,13 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { errorTable } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
-import { wholeRange } from '../../machine/commands/built-commands.js';
+import { type Order, wholeRange } from '../../machine/commands/built-commands.js';
+import type { Reply } from '../../machine/commands/commands.js';
 import type {
   Compare,
   KeyOp,
@@ -24,7 +26,7 @@ import type { ClientWatches } from '../../replica/api.js';
 import { replyOf } from '../grpc/api.js';
 import { LockTurn, type Place } from '../grpc/lock-turn.js';
 import type { EtcdContext } from './etcd-context.js';
-import { etcdError } from './etcd-errors.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
 import {
   CampaignRequest,
   CampaignResponse,
@@ -44,6 +46,10 @@ const sessionMillis = 60_000;
 
 const noLeader: GrpcError = { code: statusCode.unknown, message: 'election: no leader' };
 const notLeader: GrpcError = { code: statusCode.unknown, message: 'election: not leader' };
+const noLeaderKey: GrpcError = {
+  code: statusCode.unknown,
+  message: '"leader" field must be provided',
+};
 const expired: GrpcError = {
   code: statusCode.unknown,
   message: 'mutex: session is expired',
@@ -62,8 +68,10 @@ export function lockService(context: EtcdContext): Service {
     }),
 
     Unlock: unary(UnlockRequest, HeaderOnly, ({ key }, call) => {
+      if (key.length === 0)
+        throw new GrpcFailure({ ...etcdErrors.emptyKey, code: statusCode.unknown });
       const command = { op: 'deleteRange', key, end: null, prevKv: false } as const;
-      context.execute(command, call, (reply) => {
+      execute(context, command, call, (reply) => {
         call.reply({ header: context.header(replyOf(reply, 'deleted').revision) });
       });
     }),
@@ -81,7 +89,7 @@ export function electionService(context: EtcdContext): Service {
     }),
 
     Proclaim: unary(ProclaimRequest, HeaderOnly, ({ leader, value }, call) => {
-      if (leader === undefined) throw new GrpcFailure(notLeader);
+      if (leader === undefined) throw new GrpcFailure(noLeaderKey);
       const { lease } = leader;
       const put = { op: 'put', key: leader.key, value, lease, prevKv: false } as const;
       ifCreatedAt(
@@ -109,7 +117,7 @@ export function electionService(context: EtcdContext): Service {
     }),
 
     Resign: unary(ResignRequest, HeaderOnly, ({ leader }, call) => {
-      if (leader === undefined) throw new GrpcFailure(notLeader);
+      if (leader === undefined) throw new GrpcFailure(noLeaderKey);
       const remove = { op: 'deleteRange', key: leader.key, end: null, prevKv: false } as const;
       ifCreatedAt(
         context,
@@ -124,6 +132,20 @@ export function electionService(context: EtcdContext): Service {
   };
 }
 
+/** Like `EtcdContext.execute`. In these services, etcd's errors have no code of their own. But
+ * those that pass keep theirs, so that clients try again. */
+function execute<R>(
+  context: EtcdContext,
+  order: Order,
+  call: Call<R>,
+  done: (reply: Reply) => void,
+): void {
+  context.execute(order, call, done, (error) => {
+    const isFinal = errorTable[error.code].retry === 'never';
+    call.fail(isFinal ? { ...etcdError(error), code: statusCode.unknown } : etcdError(error));
+  });
+}
+
 /** Executes operations if a key still has this create revision. */
 function ifCreatedAt<R>(
   context: EtcdContext,
@@ -135,7 +157,7 @@ function ifCreatedAt<R>(
   const target = { of: 'create', number: createRevision } as const;
   const compare: Compare = { key, end: null, relation: '=', target };
   const command = { op: 'txn', compares: [compare], success, failure: [] } as const;
-  context.execute(command, call, (reply) => {
+  execute(context, command, call, (reply) => {
     const result = replyOf(reply, 'txn');
     done(result, result.revision);
   });
@@ -207,13 +229,13 @@ class Turn<R> {
     }
     const granted = context.leaseId();
     const command = { op: 'grantLease', lease: granted, ttlMillis: sessionMillis } as const;
-    context.execute(command, this.#call, () => this.#put(granted, first));
+    execute(context, command, this.#call, () => this.#put(granted, first));
   }
 
   #put(lease: LeaseId, first: Taken): void {
     const key = placeOf(this.#name, lease);
     const put = { op: 'put', key, value: this.#value, lease, prevKv: false } as const;
-    this.#context.execute(put, this.#call, (reply) => {
+    execute(this.#context, put, this.#call, (reply) => {
       const { createRevision, version } = replyOf(reply, 'put');
       this.#await({ key, createRevision, lease, isNew: version === 1 }, first);
     });

@@ -42,6 +42,10 @@ interface Watch {
   readonly need: Need;
   /** The revision in the response that created it. No later report may be older. */
   readonly createdAt: number;
+  /** The revision of the last compaction at that time. The values before it are gone. */
+  readonly compactedAt: number;
+  /** It wants neither puts nor deletes. The store can filter only one kind. */
+  readonly filtersAll: boolean;
   /** Changes of a revision that is not complete yet. */
   changes: Change[];
   /** It got no event since the last periodic progress report. */
@@ -61,6 +65,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
   readonly #stopChecks: () => void;
+  /** Watches that a compaction has ended. As in etcd, their ids are in use until a cancel. */
+  readonly #lostIds = new Set<number>();
   #nextId = 0;
   #progressTimer: Timer | null = null;
 
@@ -109,13 +115,16 @@ class WatchCall implements MessageReceiver<WatchRequest> {
 
   #changed(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
     const watch = this.#byId.get(id);
-    if (watch === undefined) return;
+    if (watch === undefined || watch.filtersAll) return;
     watch.isQuiet = false;
-    addChanges(watch.changes, rows);
+    const isFirst = revision === watch.compactedAt;
+    addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
     const { fragment } = watch.request;
     if (more && !fragment) return;
     const events = watch.changes;
-    watch.changes = [];
+    // The previous value of the last change may come with the next part.
+    watch.changes = more ? events.splice(-1) : [];
+    if (events.length === 0 && more) return;
     const header = this.#context.header(revision);
     this.#call.send({ header, watch_id: id, events, fragment: more });
   }
@@ -123,6 +132,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   /** The changes that the watch needs were compacted. */
   #lost(id: number, error: ErrorInfo): void {
     this.#byId.delete(id);
+    this.#lostIds.add(id);
     // Without a revision, because nothing was sent up to one.
     const header = this.#context.header(0);
     const compact_revision = error.expected ?? 0;
@@ -167,44 +177,54 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       refuse(reasonOf(denial));
       return;
     }
-    if (this.#byId.has(request.watch_id) && request.watch_id !== 0) {
-      refuse('mvcc: duplicate watch ID provided on the WatchStream');
-      return;
-    }
-    const id = request.watch_id === 0 ? this.#freeId() : request.watch_id;
     const startRevision = request.start_revision > 0 ? request.start_revision : revision + 1;
     const [noPuts, noDeletes] = [request.filters.includes(0), request.filters.includes(1)];
     if (range.end === range.key) {
       refuse('mvcc: watcher range is empty');
       return;
     }
-    // A watch without puts and deletes gets progress reports, but no events.
-    if (!noPuts || !noDeletes) {
-      const error = this.#watches.watch(id, {
-        ...range,
-        revision: startRevision,
-        only: noPuts ? 'delete' : noDeletes ? 'put' : null,
-        previous: request.prev_kv,
-        credit: Number.MAX_SAFE_INTEGER,
-      });
-      if (error?.code === 'NOT_MEMBER' || error?.code === 'STOPPING') return this.#sendAway();
-      if (error !== null) {
-        refuse(`quorate: ${error.message}`);
-        return;
-      }
+    if (this.#isInUse(request.watch_id) && request.watch_id !== 0) {
+      refuse('mvcc: duplicate watch ID provided on the WatchStream');
+      return;
     }
-    this.#byId.set(id, { request, need, createdAt: revision, changes: [], isQuiet: true });
+    const id = request.watch_id === 0 ? this.#freeId() : request.watch_id;
+    const error = this.#watches.watch(id, {
+      ...range,
+      revision: startRevision,
+      only: noPuts ? 'delete' : noDeletes ? 'put' : null,
+      previous: request.prev_kv,
+      credit: Number.MAX_SAFE_INTEGER,
+    });
+    if (error?.code === 'NOT_MEMBER' || error?.code === 'STOPPING') return this.#sendAway();
+    if (error !== null) {
+      refuse(`quorate: ${error.message}`);
+      return;
+    }
+    const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
+    this.#byId.set(id, {
+      request,
+      need,
+      createdAt: revision,
+      compactedAt,
+      filtersAll: noPuts && noDeletes,
+      changes: [],
+      isQuiet: true,
+    });
     this.#call.send({ header, watch_id: id, created: true });
     if (request.progress_notify && this.#progressTimer === null) this.#reportLater();
   }
 
+  #isInUse(id: number): boolean {
+    return this.#byId.has(id) || this.#lostIds.has(id);
+  }
+
   #freeId(): number {
-    while (this.#byId.has(this.#nextId)) this.#nextId += 1;
+    while (this.#isInUse(this.#nextId)) this.#nextId += 1;
     return this.#nextId++;
   }
 
   #cancel(id: number): void {
-    if (!this.#byId.delete(id)) return;
+    if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return;
     this.#watches.cancel(id);
     this.#call.send({ header: this.#context.header(), watch_id: id, canceled: true });
   }
@@ -235,8 +255,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   /** The revision up to which events were sent, and whether a watch may be told so. */
   #position(): { revision: number; isUpToDate: (watch: [number, Watch]) => boolean } {
     const progress = this.#watches.progress();
-    // Watches that filter all events are not in the store.
-    const revision = this.#watches.size === 0 ? this.#context.replica.revision : progress.revision;
+    const { revision } = progress;
     const behind = new Set(progress.behind);
     return {
       revision,

@@ -4,9 +4,11 @@
 
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import type { ClientPath, Service } from '../../grpc/methods.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { GrpcError } from '../../grpc/grpc-status.js';
+import type { Call, ClientPath, Service } from '../../grpc/methods.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { ReplicaApi } from '../../replica/api.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { Gate } from '../base/gate.js';
@@ -58,4 +60,13 @@ export function replyOf<K extends Reply['kind']>(
 ): Extract<Reply, { readonly kind: K }> {
   assert(reply.kind === kind, `${kind} expected, not ${reply.kind}`);
   return reply as Extract<Reply, { readonly kind: K }>;
+}
+
+/** Makes the `orFail` of an API: it handles an outcome, or ends the call with the API's error. */
+export function orFailWith(translate: (error: ErrorInfo) => GrpcError) {
+  return <R, T>(call: Call<R>, done: (value: T) => void) =>
+    (outcome: Outcome<T>): void => {
+      if (outcome.ok) done(outcome.value);
+      else call.fail(translate(outcome.error));
+    };
 }

@@ -48,8 +48,9 @@ const noLeader = { code: statusCode.unavailable, message: 'etcdserver: no leader
 /** While more bytes wait for a client, we do not read from it. */
 const unreadBytesMax = 1024 * 1024;
 
-/** etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
-const messageBytesMax = 2 * 1024 * 1024;
+/** Largest message, bytes: etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
+const messageBytesDefault = 2 * 1024 * 1024;
+const additionalBytes = 512 * 1024;
 
 /** What the front works with. */
 export interface GrpcFrontDeps {
@@ -68,6 +69,8 @@ export interface GrpcFrontDeps {
     response: ServerResponse,
     client: ClientPath,
   ) => boolean;
+  /** etcd's limit for requests, if it raises that for messages. @default etcd's */
+  readonly requestBytesMax?: number;
 }
 
 /** The replica in use, and the APIs that use it. */
@@ -91,6 +94,8 @@ export class GrpcFront implements Front {
   constructor(deps: GrpcFrontDeps) {
     this.#deps = deps;
     const methodAt = (path: string): Method | undefined => this.#served?.methods.get(path);
+    const raised = (deps.requestBytesMax ?? 0) + additionalBytes;
+    const messageBytesMax = Math.max(messageBytesDefault, raised);
     this.#options = { methodAt, messageBytesMax, gunzip };
     const gateway: JsonGatewayDeps = {
       apis: () => this.#served?.apis ?? [],

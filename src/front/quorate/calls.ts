@@ -16,8 +16,7 @@ import type { Call, Method, Service } from '../../grpc/methods.js';
 import type { ValueOf } from '../../grpc/protobuf.js';
 import type { once } from '../../machine/commands/built-commands.js';
 import type { Claim } from '../../machine/commands/key-commands.js';
-import type { Outcome } from '../../replica/api.js';
-import type { Backend } from '../grpc/api.js';
+import { type Backend, orFailWith } from '../grpc/api.js';
 import type { Fence } from './messages.js';
 
 /** While this many bytes wait for a client that follows or watches, nothing more is read for it. */
@@ -69,15 +68,7 @@ export function badRequest(message: string): GrpcFailure {
 }
 
 /** Handles an outcome. If it failed, the call ends with the error. */
-export function orFail<R, T>(
-  call: Call<R>,
-  done: (value: T) => void,
-): (outcome: Outcome<T>) => void {
-  return (outcome) => {
-    if (outcome.ok) done(outcome.value);
-    else call.fail(grpcError(outcome.error));
-  };
-}
+export const orFail = orFailWith(grpcError);
 
 /** Makes the methods with one request check its numbers first. */
 export function withCheckedNumbers(service: Service): Service {

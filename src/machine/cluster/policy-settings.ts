@@ -1,10 +1,11 @@
 /**
- * The operator's policy in the log: named settings, such as `voters` = `5`. The machine does not
- * interpret them; `membership` does. So a setting that this version does not know is kept for
+ * The operator's policy in the log: named settings, such as `voters` = `5`. The machine
+ * interprets only the limit of the history; `membership` reads the others. A setting that this version does not know is kept for
  * servers that do. The machine only checks the syntax and the total size, with the same result on
  * every replica.
  */
 
+import { keyHistorySetting } from '../../base/limits.js';
 import type { ApplyMeta, PolicySetting, Reply, SetPolicy } from '../commands/commands.js';
 import { refused } from '../commands/refused.js';
 import { type PolicyRow, type PolicyState, StateRowError } from '../snapshot/state-rows.js';
@@ -23,6 +24,12 @@ const valuePattern = /^[!-~]*$/;
 /** The policy of a machine. */
 export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
   #state: PolicyState = { index: 0, words: [] };
+  #historyMib = keyHistorySetting.initial;
+
+  /** Most memory of the history of keys, MiB. */
+  get historyMib(): number {
+    return this.#historyMib;
+  }
 
   /** The policy; a new object after every change. */
   get state(): PolicyState {
@@ -56,8 +63,16 @@ export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
     if (merged.size > policySettingsMax)
       return `a policy has at most ${policySettingsMax} settings`;
     const sorted = [...merged].sort(([one], [other]) => (one < other ? -1 : 1));
-    this.#state = { index, words: sorted.map(([name, value]) => ({ name, value })) };
+    this.#become({ index, words: sorted.map(([name, value]) => ({ name, value })) });
     return null;
+  }
+
+  #become(state: PolicyState): void {
+    const { name, initial, least, most } = keyHistorySetting;
+    const text = state.words.find((word) => word.name === name)?.value ?? '';
+    const mib = /^\d{1,12}$/.test(text) ? Number(text) : 0;
+    this.#historyMib = mib >= least && mib <= most ? mib : initial;
+    this.#state = state;
   }
 
   freeze(): FrozenPart {
@@ -67,7 +82,7 @@ export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
   restore({ index, words }: PolicyRow): void {
     const fault = words.length === 0 ? null : policySettingsFault(words);
     if (fault !== null) throw new StateRowError(fault);
-    this.#state = { index, words };
+    this.#become({ index, words });
   }
 
   restored(): void {}

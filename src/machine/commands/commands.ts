@@ -6,6 +6,7 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { AuthReply, Caller, ChangeAuth } from './auth-commands.js';
+import type { ClusterReply, SetAlarm, SetListings } from './cluster-commands.js';
 import type { GroupCommand, GroupReply } from './group-commands.js';
 import type {
   AddResult,
@@ -171,6 +172,8 @@ export type Command =
   | ChangeAuth
   | WriteZnodes
   | SetPolicy
+  | SetAlarm
+  | SetListings
   | VersionCommand;
 
 /** Data of the log entry that contains a command. */
@@ -228,6 +231,7 @@ export type Reply =
   | GroupReply
   | AuthReply
   | ZnodeReply
+  | ClusterReply
   | ({ readonly kind: 'policySet' } & Done)
   | VersionReply
   | Refusal;

@@ -142,6 +142,17 @@ export interface RangeOp extends KeyRange {
   readonly maxModRevision: number;
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
+  /** Only for a server's own reads, because it is not encoded. */
+  readonly local?: LocalRange;
+}
+
+/** Reads more than a reply can hold, or the store as a range in a transaction has seen it. */
+export interface LocalRange {
+  /** Replace the limits of a reply. */
+  readonly keysMax: number;
+  readonly bytesMax: number;
+  /** So many changes of the revision after `revision` count too. */
+  readonly changes: number;
 }
 
 /** A condition of a transaction: every key of the range must meet it. If the range has no keys,
@@ -160,7 +171,8 @@ export interface Compare extends KeyRange {
  * the effects of earlier operations.
  *
  * These errors prevent the whole transaction: DUPLICATE_KEY if a key may be put twice, or put and
- * deleted; TOO_MANY_OPS; and the errors of the operations themselves.
+ * deleted; TOO_MANY_OPS; and the errors of the operations themselves. As in etcd, a nested
+ * transaction may delete what an earlier nested transaction has put.
  */
 export interface TxnOp {
   readonly op: 'txn';

@@ -4,13 +4,7 @@
  * Byte fields are views.
  */
 
-import {
-  batchRecordsMax,
-  commandBytesMax,
-  counterMax,
-  keyBytesMax,
-  txnOpsMax,
-} from '../../base/limits.js';
+import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
 import type { ByteReader } from '../../wire/bytes/byte-reader.js';
 import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import {
@@ -63,12 +57,12 @@ import { type KeyRow, valuePartBytesMax } from '../snapshot/state-rows.js';
 const key = bytes(commandBytesMax, 'key');
 const value = bytes(commandBytesMax, 'value');
 
-/** Most operations in a part of a transaction when reading. The machine's limit is far lower. */
+/** Most operations in a part of a transaction when reading. The machine's limit is lower. */
 const opsMax = 0xffff;
 
-/** Deepest nesting of transactions that a reader accepts. It is above the machine's limit, so that
- * the machine refuses the command, but low enough for the stack. */
-const depthMax = txnOpsMax + 1;
+/** Deepest nesting of transactions that a reader accepts: as much as etcd allows by default, and low
+ * enough for the stack. */
+const depthMax = 129;
 
 const range: Fields<KeyRange> = { key, end: optional(key) };
 
@@ -433,6 +427,7 @@ const keyVersion: Format<Omit<VersionRow, 'kind'>> = {
     writer.u64(row.modRevision);
     writer.u64(row.version);
     writer.i64(row.lease);
+    writer.u32(row.subRevision);
     writer.u32(row.valueBytes);
     part.write(writer, row.part);
   },
@@ -443,6 +438,7 @@ const keyVersion: Format<Omit<VersionRow, 'kind'>> = {
       modRevision: reader.u64(),
       version: reader.u64(),
       lease: reader.i64(),
+      subRevision: reader.u32(),
       valueBytes: reader.u32(),
       part: part.read(reader),
     };

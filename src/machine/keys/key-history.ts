@@ -36,7 +36,7 @@ const chunkLength = 1024;
 /** Estimated bytes in V8 of a change without its new version, and of a version without its
  * value. */
 const changeCost = 24;
-const versionCost = 96;
+const versionCost = 104;
 
 interface Chunk {
   readonly now: KeyVersion[];
@@ -105,6 +105,8 @@ export class KeyHistory {
     const chunk = this.#chunks[this.#chunks.length - 1] as Chunk;
     this.#cost += changeCost;
     if (before?.isLive === true) this.#cost += versionCost + before.valueBytes;
+    // The versions of a key share its name, which counts as live until the key is deleted.
+    if (!now.isLive) this.#cost += now.key.length;
     chunk.now.push(now);
     chunk.before.push(before);
     chunk.costs[within] = this.#cost;

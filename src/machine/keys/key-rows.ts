@@ -63,6 +63,7 @@ export function* keyRows(keys: RetainedKeys): Generator<KeyRow> {
       modRevision,
       version: version.version,
       lease,
+      subRevision: version.subRevision,
       valueBytes,
       part: value.subarray(0, valuePartBytesMax),
     };

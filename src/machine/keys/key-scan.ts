@@ -63,8 +63,8 @@ export class KeyScan {
     this.#op = op;
     this.#span = spanOf(op);
     this.#revision = op.revision === 0 ? counterMax : op.revision;
-    this.#limit = op.limit === 0 ? keysAnsweredMax : Math.min(op.limit, keysAnsweredMax);
-    this.#bytesMax = bytesMax;
+    this.#limit = Math.min(op.limit || counterMax, op.local?.keysMax ?? keysAnsweredMax);
+    this.#bytesMax = op.local?.bytesMax ?? bytesMax;
     this.#order = orderOf(op);
     this.#tree = keys.tree;
   }
@@ -116,7 +116,7 @@ export class KeyScan {
 
   /** Processes one key. @returns false when no later key can change the answer. */
   #take(newest: KeyVersion): boolean {
-    const version = versionAt(newest, this.#revision);
+    const version = versionAt(newest, this.#revision, this.#op.local?.changes);
     if (version === null) return true;
     this.#count += 1;
     const isFull = this.#order === null && this.#more;
@@ -124,7 +124,7 @@ export class KeyScan {
     if (this.#order === null) return this.#add(version) || !this.#knowsCount();
     this.#found.push(version);
     // Drop the versions that cannot be in the answer any more.
-    if (this.#found.length >= 2 * keysAnsweredMax) this.#sort(this.#order);
+    if (this.#found.length >= this.#limit + keysAnsweredMax) this.#sort(this.#order);
     return true;
   }
 
@@ -166,7 +166,7 @@ export class KeyScan {
       return true;
     }
     const { history } = this.#keys;
-    const first = history.placeOf(revision + 1);
+    const first = history.placeOf(revision + 1) + (this.#op.local?.changes ?? 0);
     if (history.length - first > changesCounted) return false;
     // Start from the present count, and undo the later changes.
     let count = this.#keys.tree.count(from, end);

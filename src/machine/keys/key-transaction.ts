@@ -35,7 +35,7 @@ import type { KeyRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { keyRows } from './key-rows.js';
 import { KeyScan, revisionFault } from './key-scan.js';
-import { spanOf } from './key-span.js';
+import { isWithin, spanOf } from './key-span.js';
 import { keyOpFault } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
 import { answerBytesOf, type KeyVersion, keyValueOf, keyValuesOf } from './key-version.js';
@@ -59,7 +59,10 @@ interface TxnStep {
 
 /** Estimated bytes of a key in V8, in addition to key and value: a version, and its places in the
  * tree and in a value block. */
-const keyCost = 176;
+const keyCost = 184;
+
+/** A sign and the 16 digits of the largest safe integer. */
+const numberCharsMax = 17;
 
 /** The other parts of the machine that operations use. */
 export interface TransactionParts {
@@ -88,10 +91,12 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   readonly #parts: TransactionParts;
   /** Bytes that remain for the answer of the current command. */
   #answerBytesLeft = 0;
-  /** Of the current command: its entry, how many leases it grants, its appends, and the results of
-   * those that `#run` has not reached, the last one first. */
+  /** Of the current command: its entry, how many leases it grants, the writes of keys that were
+   * checked, its appends, and the results of those that `#run` has not reached, the last one
+   * first. */
   #meta = noEntry;
   #newLeases = 0;
+  readonly #written: { readonly key: ByteText; readonly valueBytes: number }[] = [];
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
 
@@ -158,7 +163,9 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     this.#answerBytesLeft = keyAnswerBytesMax;
     this.#meta = meta;
     this.#newLeases = 0;
-    const fault = this.#faultOf(step);
+    // Of two errors of a single put, etcd reports that of the lease.
+    const fault = (step.op === 'put' ? this.#leaseFault(step.put) : null) ?? this.#faultOf(step);
+    if (this.#written.length > 0) this.#written.length = 0;
     if (this.#appends.length === 0) return fault ?? this.#run(step);
     const appends = this.#appends.splice(0);
     const { streams } = this.#parts;
@@ -227,13 +234,16 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
       case 'range':
         return revisionFault(this.#keys, step.revision);
       case 'deleteRange':
-        if (!step.prevKv) return null;
-        this.#eachLive(step, (version) => this.#reserve(version));
-        return this.#answerBytesLeft < 0 ? tooLargeAnswer : null;
+        return step.prevKv ? this.#deletedFault(step) : null;
       case 'branch': {
         for (const each of step.steps) {
           const fault = this.#faultOf(each);
           if (fault !== null) return fault;
+          if (each.op === 'put') {
+            this.#written.push({ key: each.text, valueBytes: each.put.value?.length ?? 0 });
+          } else if (each.op === 'add') {
+            this.#written.push({ key: byteText(each.key), valueBytes: numberCharsMax });
+          }
         }
         return null;
       }
@@ -252,11 +262,27 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
         message: 'the key does not exist, so there is no value or lease to keep',
       };
     }
+    const noLease = this.#leaseFault(put);
+    if (noLease !== null) return noLease;
+    if (prevKv && old !== null && !this.#reserve(old)) return tooLargeAnswer;
+    return put.ttlMillis === undefined ? null : this.#newLeaseFault();
+  }
+
+  #leaseFault({ lease }: PutOp): ErrorInfo | null {
     if (lease !== null && lease !== 0 && !this.#parts.leases.exists(lease)) {
       return { code: 'LEASE_NOT_FOUND', message: `lease ${lease} does not exist or has expired` };
     }
-    if (prevKv && old !== null && !this.#reserve(old)) return tooLargeAnswer;
-    return put.ttlMillis === undefined ? null : this.#newLeaseFault();
+    return null;
+  }
+
+  /** Reserves space for the keys that a deletion returns, also for those of this command. */
+  #deletedFault(op: DeleteRangeOp): ErrorInfo | null {
+    this.#eachLive(op, (version) => this.#reserve(version));
+    const span = spanOf(op);
+    for (const { key, valueBytes } of this.#written) {
+      if (isWithin(key, span)) this.#answerBytesLeft -= answerBytesOf(key, valueBytes);
+    }
+    return this.#answerBytesLeft < 0 ? tooLargeAnswer : null;
   }
 
   #addFault({ key, amount, ttlMillis }: AddOp): ErrorInfo | null {
@@ -379,8 +405,7 @@ function numbered(op: KeyOp, revision: number): KeyOp {
 
 /** The decimal number in a value; NaN: there is none. */
 function numberIn(version: KeyVersion): number {
-  // A sign and the 16 digits of the largest safe integer.
-  const text = version.valueBytes > 17 ? '' : byteText(storedValue(version));
+  const text = version.valueBytes > numberCharsMax ? '' : byteText(storedValue(version));
   return /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
 }
 

@@ -2,20 +2,11 @@
  * Checks a key-value command without the store: sizes, numbers of operations, and keys that it
  * would write twice. Both branches of a transaction are checked, so that the same command always
  * gets the same answer.
- * Source: etcd's checks of a transaction, with two differences. Operations are also counted over
- * the whole transaction. And it does not matter which of two nested transactions puts a key and
- * which deletes it.
+ * Source: etcd's file `v3rpc/key.go`. Unlike etcd, it also checks deletions that have no upper end.
  */
 
-import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import {
-  commandBytesMax,
-  keyBytesMax,
-  leaseTtlMillisMax,
-  txnOpsMax,
-  txnOpsTotalMax,
-} from '../../base/limits.js';
+import { commandBytesMax, keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../base/limits.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { KeyOp, KeyRange, TxnOp } from '../commands/key-commands.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
@@ -54,8 +45,7 @@ function rangeFault({ key, end }: KeyRange): ErrorInfo | null {
 }
 
 function txnFault(txn: TxnOp): ErrorInfo | null {
-  const counted = { left: txnOpsTotalMax };
-  const fault = shapeFault(txn, txnOpsMax, counted);
+  const fault = shapeFault(txn, { left: txnOpsMax });
   if (fault !== null) return fault;
   if (writesOf(txn.success) === null || writesOf(txn.failure) === null) return duplicateKey;
   return appendsTogether(txn, txn, new Map()) ? null : scatteredAppends;
@@ -80,20 +70,16 @@ function appendsTogether(txn: TxnOp, branch: object, branches: Map<string, objec
   return within(txn.success, txn.compares.length === 0 ? branch : {}) && within(txn.failure, {});
 }
 
-/** @param opsMax the limit for each list of this transaction. */
-function shapeFault(txn: TxnOp, opsMax: number, counted: { left: number }): ErrorInfo | null {
+function shapeFault(txn: TxnOp, counted: { left: number }): ErrorInfo | null {
   const { compares, success, failure } = txn;
-  const widest = Math.max(compares.length, success.length, failure.length);
   counted.left -= compares.length + success.length + failure.length;
-  if (widest > opsMax) return tooManyOps(txnOpsMax);
-  if (counted.left < 0) return tooManyOps(txnOpsTotalMax);
+  if (counted.left < 0) return tooManyOps;
   for (const compare of compares) {
     const fault = rangeFault(compare);
     if (fault !== null) return fault;
   }
   for (const op of [...success, ...failure]) {
-    const isTxn = op.op === 'txn';
-    const fault = isTxn ? shapeFault(op, opsMax - widest, counted) : simpleFault(op);
+    const fault = op.op === 'txn' ? shapeFault(op, counted) : simpleFault(op);
     if (fault !== null) return fault;
   }
   return null;
@@ -105,48 +91,30 @@ interface Writes {
   readonly deletions: readonly KeySpan[];
 }
 
-/** Returns the keys that operations may write; null: they put a key twice, or put and delete it. */
+/**
+ * Returns the keys that operations may write; null: they put a key twice, or put and delete it. But
+ * a nested transaction may delete what an earlier nested transaction has put.
+ */
 function writesOf(ops: readonly KeyOp[]): Writes | null {
   const puts = new Set<ByteText>();
-  const deletions: KeySpan[] = [];
+  const deletions = ops.filter((op) => op.op === 'deleteRange').map(spanOf);
+  const mayPut = (key: ByteText): boolean => {
+    if (puts.has(key) || deletions.some((span) => isWithin(key, span))) return false;
+    puts.add(key);
+    return true;
+  };
   for (const op of ops) {
-    const writes = writesOfOne(op);
-    if (writes === null) return null;
-    for (const key of writes.puts) {
-      if (puts.has(key) || deletions.some((span) => isWithin(key, span))) return null;
-    }
-    for (const span of writes.deletions) {
-      for (const key of puts) if (isWithin(key, span)) return null;
-    }
-    for (const key of writes.puts) puts.add(key);
-    deletions.push(...writes.deletions);
+    if (op.op !== 'txn') continue;
+    const [success, failure] = [writesOf(op.success), writesOf(op.failure)];
+    if (success === null || failure === null) return null;
+    // Only one branch is executed, so both may write the same keys.
+    if (![...new Set([...success.puts, ...failure.puts])].every(mayPut)) return null;
+    deletions.push(...success.deletions, ...failure.deletions);
+  }
+  for (const op of ops) {
+    if ((op.op === 'put' || op.op === 'add') && !mayPut(byteText(op.key))) return null;
   }
   return { puts, deletions };
-}
-
-function writesOfOne(op: KeyOp): Writes | null {
-  switch (op.op) {
-    case 'put':
-    case 'add':
-      return { puts: new Set([byteText(op.key)]), deletions: [] };
-    case 'deleteRange':
-      return { puts: new Set(), deletions: [spanOf(op)] };
-    case 'range':
-    case 'append':
-    case 'acknowledge':
-      return { puts: new Set(), deletions: [] };
-    case 'txn': {
-      // Only one branch is executed, so both may write the same keys.
-      const [success, failure] = [writesOf(op.success), writesOf(op.failure)];
-      if (success === null || failure === null) return null;
-      return {
-        puts: new Set([...success.puts, ...failure.puts]),
-        deletions: [...success.deletions, ...failure.deletions],
-      };
-    }
-    default:
-      return unreachable(op);
-  }
 }
 
 const duplicateKey: ErrorInfo = {
@@ -159,7 +127,8 @@ const scatteredAppends: ErrorInfo = {
   message: 'all appends to one stream must be in the same branch of a transaction',
 };
 
-function tooManyOps(expected: number): ErrorInfo {
-  const message = `a transaction has at most ${expected} operations`;
-  return { code: 'TOO_MANY_OPS', message, expected };
-}
+const tooManyOps: ErrorInfo = {
+  code: 'TOO_MANY_OPS',
+  message: `a transaction has at most ${txnOpsMax} operations`,
+  expected: txnOpsMax,
+};

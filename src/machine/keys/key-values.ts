@@ -12,7 +12,7 @@
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { keyHistoryBytesMax } from '../../base/limits.js';
+import { keyHistorySetting } from '../../base/limits.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import { type KeyRow, type RevisionGap, StateRowError } from '../snapshot/state-rows.js';
 import { type ChangeBook, type HistoryView, KeyHistory } from './key-history.js';
@@ -25,9 +25,16 @@ import { ValueBlocks } from './value-blocks.js';
 /** Most old changes that one command removes: takes microseconds, but far more than it adds. */
 const sweptAtOnce = 256;
 
+/** The policy, as far as it concerns the store. */
+export interface HistoryLimit {
+  /** Most memory of the history, MiB. */
+  readonly historyMib: number;
+}
+
 /** The keys of a machine. */
 export class KeyValues implements KeyDeletion, ChangeBook {
   readonly #leases: LeaseAttachments;
+  readonly #limit: HistoryLimit;
   readonly #tree = new KeyTree();
   readonly #history = new KeyHistory();
   readonly #values = new ValueBlocks();
@@ -35,8 +42,8 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   #compactedRevision = 0;
   #beganAnewAt = 0;
   #gap: RevisionGap | null = null;
-  /** Whether something was written since the last `commit`. */
-  #isWriting = false;
+  /** Number of changes since the last `commit`. */
+  #changes = 0;
   /** Bytes of the live keys, and of their values. */
   #liveKeyBytes = 0;
   #liveValueBytes = 0;
@@ -47,8 +54,12 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   /** Changes from this revision on must not be removed yet (`keepFrom`). */
   #keptFrom = Number.POSITIVE_INFINITY;
 
-  constructor(leases: LeaseAttachments) {
+  constructor(
+    leases: LeaseAttachments,
+    limit: HistoryLimit = { historyMib: keyHistorySetting.initial },
+  ) {
     this.#leases = leases;
+    this.#limit = limit;
   }
 
   /** The current revision. It begins at 1, and rises with each command that changes anything. */
@@ -86,7 +97,8 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     const modRevision = this.#revision + 1;
     const isNew = old === null || !old.isLive;
     const createRevision = isNew ? modRevision : old.createRevision;
-    const numbers = { createRevision, modRevision, version: isNew ? 1 : old.version + 1, lease };
+    const version = isNew ? 1 : old.version + 1;
+    const numbers = { createRevision, modRevision, version, lease, subRevision: this.#changes };
     const now = new KeyVersion(old?.key ?? key, numbers, old);
     this.#values.place(now, value.length).set(value);
     this.#attach(now, old);
@@ -98,7 +110,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   delete(key: ByteText): KeyVersion | null {
     const old = this.get(key);
     if (old === null) return null;
-    const now = new KeyVersion(old.key, deletionAt(this.#revision + 1), old);
+    const now = new KeyVersion(old.key, deletionAt(this.#revision + 1, this.#changes), old);
     this.#attach(now, old);
     this.#write(now, old);
     return old;
@@ -106,19 +118,18 @@ export class KeyValues implements KeyDeletion, ChangeBook {
 
   /** Ends a command. @returns the current revision. */
   commit(): number {
-    if (!this.#isWriting) return this.#revision;
-    this.#isWriting = false;
+    if (this.#changes === 0) return this.#revision;
+    this.#changes = 0;
     this.#revision += 1;
-    if (this.#history.cost > keyHistoryBytesMax) {
-      this.compact(this.#history.revisionToForget(keyHistoryBytesMax));
-    }
+    const bytesMax = this.historyBytesMax;
+    if (this.#history.cost > bytesMax) this.compact(this.#history.revisionToForget(bytesMax));
     this.#sweep();
     this.#values.tidy();
     return this.#revision;
   }
 
   deleteKeys(keys: Iterable<ByteText>): number {
-    assert(!this.#isWriting, 'keys of a lease go in a revision of their own');
+    assert(this.#changes === 0, 'keys of a lease go in a revision of their own');
     let count = 0;
     for (const key of [...keys].sort()) {
       if (this.delete(key) !== null) count += 1;
@@ -181,6 +192,11 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     return this.#history.cost;
   }
 
+  /** The limit of `historyBytes`. */
+  get historyBytesMax(): number {
+    return this.#limit.historyMib * 1024 * 1024;
+  }
+
   /** All changes in memory. Later writes may appear in it. */
   get history(): HistoryView {
     return this.#history.view();
@@ -209,8 +225,6 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     const now = new KeyVersion(old?.key ?? key, numbers, old);
     if (now.isLive) this.#values.place(now, value.length).set(value);
     this.#write(now, old);
-    // etcd may change a key twice in one revision. No snapshot could begin with that revision.
-    if (old?.modRevision === modRevision) return modRevision + 1;
     return nextFault(numbers, old) === null ? 0 : modRevision;
   }
 
@@ -273,7 +287,9 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   #restoreVersion(key: ByteText, numbers: VersionNumbers, valueBytes: number): Uint8Array {
     const old = this.#tree.find(key) ?? null;
     const isBase = numbers.modRevision < this.#compactedRevision;
-    const isFirst = isBase || numbers.modRevision === this.#compactedRevision;
+    // A transaction may change a key twice.
+    const isSecond = old?.modRevision === numbers.modRevision;
+    const isFirst = isBase || (numbers.modRevision === this.#compactedRevision && !isSecond);
     const fault = isFirst ? firstFault(numbers, old) : nextFault(numbers, old);
     if (fault !== null) throw new StateRowError(fault);
     if (numbers.modRevision < this.#revision && !isBase)
@@ -301,7 +317,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   // ---- internals ----
 
   #write(now: KeyVersion, old: KeyVersion | null): void {
-    this.#isWriting = true;
+    this.#changes += 1;
     this.#tree.set(now);
     this.#count(now, old);
     this.#history.push(now, old);
@@ -358,8 +374,8 @@ export function gapFault(
   return compactedAway(revision, Math.max(gap.before, compactedRevision));
 }
 
-function deletionAt(modRevision: number): VersionNumbers {
-  return { createRevision: 0, modRevision, version: 0, lease: 0 };
+function deletionAt(modRevision: number, subRevision: number): VersionNumbers {
+  return { createRevision: 0, modRevision, version: 0, lease: 0, subRevision };
 }
 
 /** Returns why a version cannot be the first one of its key; null: it can. */

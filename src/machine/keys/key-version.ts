@@ -15,12 +15,14 @@ import {
   valueBytesOf,
 } from './value-blocks.js';
 
-/** The numbers of a version. For a deletion, all but `modRevision` are 0. */
+/** The numbers of a version. For a deletion, only the two revisions of the change are set. */
 export interface VersionNumbers {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
   readonly lease: LeaseId;
+  /** Number of earlier changes in its revision. etcd's hashes and files contain it. */
+  readonly subRevision: number;
 }
 
 /** One version of one key. */
@@ -30,6 +32,7 @@ export class KeyVersion implements ValueOwner, VersionNumbers {
   readonly modRevision: number;
   readonly version: number;
   readonly lease: LeaseId;
+  readonly subRevision: number;
   block: ValueBlock = noBlock;
   slot = 0;
   /** The previous version of the key; null: there is none, or it was compacted. */
@@ -41,6 +44,7 @@ export class KeyVersion implements ValueOwner, VersionNumbers {
     this.modRevision = numbers.modRevision;
     this.version = numbers.version;
     this.lease = numbers.lease;
+    this.subRevision = numbers.subRevision;
     this.previous = previous;
   }
 
@@ -55,10 +59,16 @@ export class KeyVersion implements ValueOwner, VersionNumbers {
   }
 }
 
-/** Returns the version of a key at a revision; null: the key did not exist. */
-export function versionAt(newest: KeyVersion, revision: number): KeyVersion | null {
+/**
+ * Returns the version of a key at a revision; null: the key did not exist.
+ * @param changes how many changes of the next revision count too
+ */
+export function versionAt(newest: KeyVersion, revision: number, changes = 0): KeyVersion | null {
   let at: KeyVersion | null = newest;
-  while (at !== null && at.modRevision > revision) at = at.previous;
+  while (at !== null && at.modRevision > revision) {
+    if (at.modRevision === revision + 1 && at.subRevision < changes) break;
+    at = at.previous;
+  }
   return at?.isLive === true ? at : null;
 }
 

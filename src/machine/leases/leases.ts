@@ -44,7 +44,7 @@ export interface LeaseState {
 /** The read-only part of the leases. */
 export type LeaseBook = Pick<
   Leases,
-  'size' | 'leaseMillis' | 'hasFresh' | 'nextEndMillis' | 'state' | 'list'
+  'size' | 'leaseMillis' | 'hasFresh' | 'nextEndMillis' | 'state' | 'list' | 'freeze'
 >;
 
 /** Estimated bytes of a lease in V8, without its keys. */

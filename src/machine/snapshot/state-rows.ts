@@ -4,14 +4,16 @@
  * the machine creates and restores its own. Index, term, configuration and time are in the
  * snapshot's header, not in a row.
  *
- * Order: policy · tombstones · history · leases · keys and their versions · sessions, each with its
- * replies · time checkpoints · streams, each with the rows that belong to it · consumer groups,
- * each with its open records · delays · idempotency keys · roles and users · znodes.
+ * Order: policy · tombstones · history · listings · alarms · leases · keys and their versions ·
+ * sessions, each with its replies · time checkpoints · streams, each with the rows that belong to
+ * it · consumer groups, each with its open records · delays · idempotency keys · roles and users ·
+ * znodes.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';
 import type { Caller, Permission, User } from '../commands/auth-commands.js';
+import type { Alarm, Listings } from '../commands/cluster-commands.js';
 import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
 import type { Deadline } from '../deadlines.js';
 import type { ZnodeRow } from '../znodes/znode-rows.js';
@@ -162,6 +164,12 @@ export type MemberRow =
   | ({ readonly kind: 'tombstone' } & Tombstone)
   | ({ readonly kind: 'history' } & HistoryRow);
 
+/** The listings of members; no row while they were never set. */
+export type ListingsRow = { readonly kind: 'listings' } & Listings;
+
+/** A raised alarm, the oldest first. */
+export type AlarmRow = { readonly kind: 'alarm' } & Alarm;
+
 /** Rows of leases. */
 export type LeaseRow =
   /** Always there, before the leases. */
@@ -205,6 +213,7 @@ export type KeyRow =
       /** 0: the key was deleted. */
       readonly version: number;
       readonly lease: LeaseId;
+      readonly subRevision: number;
       /** Length of the whole value. */
       readonly valueBytes: number;
       readonly part: Uint8Array;
@@ -257,6 +266,8 @@ export type StreamRows =
 export type StateRow =
   | PolicyRow
   | MemberRow
+  | ListingsRow
+  | AlarmRow
   | LeaseRow
   | KeyRow
   | SessionRow

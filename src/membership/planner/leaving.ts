@@ -4,14 +4,14 @@
  * and a standby takes its place in the same change. The removal comes last, so the member keeps
  * answering until it is committed. A voter that does not answer is removed in one change.
  *
- * Invariant: an odd number of voters remains, and not fewer than the minimum unless the operator
- * forces it.
+ * Invariant: an odd number of voters remains, or two, and not fewer than the minimum unless the
+ * operator forces it.
  */
 
 import type { MemberChange, MemberId } from '../../raft/types.js';
 import { isCatchingUp, isDead, isReady, isUp } from './member-health.js';
 import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.js';
-import { checked, votersAfter, votersLeast, whoStepBack } from './quorums.js';
+import { checked, mayStay, votersAfter, votersLeast, whoStepBack } from './quorums.js';
 
 /** A request to remove a member. */
 export interface LeaveRequest {
@@ -42,7 +42,7 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep
     return checked(input, [{ op: 'remove', id: member }], `${name} ${why}`);
   }
   const staying = configuration.voters.filter((voter) => voter !== member);
-  if (staying.length === 0) return rest('it is the only voter');
+  if (staying.length === 0) return withSuccessor(input, request);
   const changes: MemberChange[] = [{ op: isUp(input, member) ? 'demote' : 'remove', id: member }];
   let how = '';
   if (staying.length % 2 === 0) {
@@ -57,9 +57,11 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep
         const rule = `${nameOf(configuration, catchingUp)} will soon be ready to replace it`;
         return { kind: 'wait', rule };
       }
-      const back = whoStepBack(input, staying, 1);
-      for (const id of back) changes.push({ op: 'demote', id });
-      how = `: there is no standby, so ${namesOf(configuration, back)} becomes a learner too`;
+      if (!mayStay(input, staying.length)) {
+        const back = whoStepBack(input, staying, 1);
+        for (const id of back) changes.push({ op: 'demote', id });
+        how = `: there is no standby, so ${namesOf(configuration, back)} becomes a learner too`;
+      }
     }
   }
   const left = votersAfter(configuration, changes).length;
@@ -78,4 +80,21 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep
   }
   const step = checked(input, changes, `${name} ${why}${how}`);
   return step.kind === 'change' && member === input.leader ? { kind: 'handOver' } : step;
+}
+
+/** The only voter can be removed by force, after a standby has become the second one. */
+function withSuccessor(input: PlannerInput, { member, force }: LeaveRequest): LeaveStep {
+  const { configuration } = input;
+  const next = configuration.learners.find((id) => isReady(input, id));
+  const coming = configuration.learners.find((id) => isCatchingUp(input, id));
+  if (!force || !mayStay(input, 2)) return rest('it is the only voter');
+  if (next !== undefined) {
+    const reason = `${nameOf(configuration, next)} is to replace ${nameOf(configuration, member)}`;
+    return checked(input, [{ op: 'promote', id: next }], reason);
+  }
+  if (coming === undefined) return rest('it is the only voter');
+  return {
+    kind: 'wait',
+    rule: `${nameOf(configuration, coming)} will soon be ready to replace it`,
+  };
 }

@@ -3,8 +3,8 @@
  * function of the configuration, the leader's knowledge about each member, and the operator's
  * policy. The core checks the change again when it is proposed.
  *
- * Rules: dead voters are replaced before learners are promoted to add voters. The number of voters
- * is always odd. A learner is promoted only when it has caught up and was healthy for the
+ * Rules: dead voters are replaced before learners are promoted to add voters. No plan makes the
+ * number of voters even. A learner is promoted only when it has caught up and was healthy for the
  * stabilisation time. Every change keeps both quorums (quorums.ts). Source: design of membership,
  * "Joining" and "Failing and healing".
  */

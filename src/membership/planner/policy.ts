@@ -7,6 +7,8 @@
  * fewer than its minimum.
  */
 
+import { keyHistorySetting } from '../../base/limits.js';
+
 /** The operator's settings. */
 export interface MembershipPolicy {
   /** The number of voters when there are enough members; odd. @default 5 */
@@ -28,6 +30,8 @@ export interface MembershipPolicy {
   readonly shrinkAfterMillis: number;
   /** A learner that answers but makes no progress for this long is evicted. @default 300_000 */
   readonly stuckAfterMillis: number;
+  /** Most memory of the history of keys, MiB. The machine reads it by itself. @default 64 */
+  readonly historyMib: number;
 }
 
 /** The part of a policy that one log entry sets. Fields that it omits do not change. */
@@ -48,6 +52,7 @@ export const defaultPolicy: MembershipPolicy = Object.freeze({
   deadAfterMillis: 10_000,
   shrinkAfterMillis: 3_600_000,
   stuckAfterMillis: 300_000,
+  historyMib: keyHistorySetting.initial,
 });
 
 /** The most voters that may be wanted. Each further one costs speed and adds almost no safety. */
@@ -85,6 +90,7 @@ const words: ReadonlyMap<string, Word> = new Map<string, Word>([
     'stuck-after',
     { field: 'stuckAfterMillis', kind: 'duration', least: 1000, most: waitMillisMax },
   ],
+  [keyHistorySetting.name, { field: 'historyMib', kind: 'count', ...keyHistorySetting }],
 ]);
 
 /** The word of each field: the inverse of `words`. */

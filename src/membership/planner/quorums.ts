@@ -24,10 +24,16 @@ export function votersLeast({ policy }: PlannerInput): number {
   return Math.min(oddAtMost(policy.votersLeast), oddAtMost(policy.votersWanted));
 }
 
-/** Whether the number of voters is even, or more than the operator wants. */
-export function isNumberAtFault({ configuration, policy }: PlannerInput): boolean {
-  const { length } = configuration.voters;
-  return length % 2 === 0 || length > oddAtMost(policy.votersWanted);
+/** Whether so many voters may stay: an odd number, or two. Two tolerate no more failures than one,
+ * but each write is on two disks (docs/adr/0074). */
+export function mayStay({ policy }: PlannerInput, voters: number): boolean {
+  return voters % 2 === 1 || (voters === 2 && policy.votersWanted > 1);
+}
+
+/** Whether the number of voters may not stay, or is more than the operator wants. */
+export function isNumberAtFault(input: PlannerInput): boolean {
+  const { length } = input.configuration.voters;
+  return !mayStay(input, length) || length > oddAtMost(input.policy.votersWanted);
 }
 
 /** How many live voters may fail and leave a majority of `voters`; negative: there is none. */

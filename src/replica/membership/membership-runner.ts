@@ -236,8 +236,8 @@ export class MembershipRunner {
     if (cause?.kind === 'join') cause.answer({ ok: true, value: current.index });
     if (cause?.kind !== 'removal') return;
     if (configuration.members.some(({ id }) => id === cause.request.member)) {
-      // It is a learner now. The next change removes it, before the planner looks again.
-      this.#requests.putBack(cause, 'it is a learner now, and is removed next');
+      // That was only the first step. The next one follows before the planner looks again.
+      this.#requests.putBack(cause, 'the first step is done');
       this.#plannedAt = Number.NEGATIVE_INFINITY;
     } else {
       cause.answer({ ok: true, value: `${current.what}: done` });

@@ -11,7 +11,7 @@
 import type { Clock } from '../../base/clock.js';
 import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
 import type { ChangeBook, HistoryView, KeyChange } from '../../machine/keys/key-history.js';
-import { type KeyVersion, keyValueOf } from '../../machine/keys/key-version.js';
+import { type KeyVersion, keyValueOf, versionAt } from '../../machine/keys/key-version.js';
 import { watchedBytes } from '../../wire/client/client-codec.js';
 import type { WatchRequest, WatchRow } from '../../wire/client/client-messages.js';
 import type { WatchListener } from '../api.js';
@@ -234,8 +234,9 @@ export class WatcherGroup {
 /** The change, and the previous value if that is requested and known. */
 function rowsOf({ now, before }: KeyChange, withPrevious: boolean): readonly WatchRow[] {
   const row: WatchRow = { kind: now.isLive ? 'put' : 'delete', pair: keyValueOf(now) };
-  if (!withPrevious || before?.isLive !== true) return [row];
-  return [row, { kind: 'previous', pair: keyValueOf(before) }];
+  // If a transaction has put the key and deleted it, the value before the transaction counts.
+  const previous = withPrevious && before !== null && versionAt(before, now.modRevision - 1);
+  return previous ? [row, { kind: 'previous', pair: keyValueOf(previous) }] : [row];
 }
 
 /** The client of a watch. */

@@ -1,10 +1,10 @@
 /**
- * Writes a bbolt file (bolt-format.ts) in one pass: the leaves of each bucket, then its branches,
- * and at last the meta pages. Memory: one page, and the first key of each leaf.
+ * Makes a bbolt file (bolt-format.ts): the meta pages, then for each bucket its leaves and its
+ * branches. The meta pages point to the end, so a first pass only counts pages. Memory: one page,
+ * and the first key of each leaf.
  */
 
-import { createWriteStream } from 'node:fs';
-import { pipeline } from 'node:stream/promises';
+import { assert } from '../../base/assert.js';
 import {
   type BoltEntry,
   formatVersion,
@@ -23,18 +23,32 @@ const freeListPage = 2;
 /** Most children of a branch. With the keys of etcd, they fit into one page. */
 const childrenMax = 100;
 
-/** The entries of each bucket by its name, sorted by their keys. */
+/** The entries of each bucket by its name, sorted by their keys. They are read twice. */
 export type Buckets = Readonly<Record<string, Iterable<BoltEntry>>>;
 
-/** Writes a file. @returns its length, bytes. */
-export async function writeBolt(file: string, buckets: Buckets): Promise<number> {
-  const pages = new Pages();
-  const start = pages.count * pageBytes;
-  const highWaterMark = 1024 * 1024;
-  await pipeline(pages.ofBuckets(buckets), createWriteStream(file, { start, highWaterMark }));
-  const first = [pages.meta(0), pages.meta(1), page(freeListPage, pageKind.freeList, headBytes)];
-  await pipeline(first, createWriteStream(file, { flags: 'r+' }));
-  return pages.count * pageBytes;
+/** Bytes of a file, and how many follow them. */
+export interface FilePart {
+  readonly bytes: Uint8Array;
+  readonly remaining: number;
+}
+
+/** Yields the pages of a file. Null: there is none yet, but the caller may pause. */
+export function* boltPages(buckets: Buckets): Generator<FilePart | null> {
+  const counted = new Pages();
+  for (const _ of counted.ofBuckets(buckets)) yield null;
+  let remaining = counted.count * pageBytes;
+  const first = [
+    counted.meta(0),
+    counted.meta(1),
+    page(freeListPage, pageKind.freeList, headBytes),
+  ];
+  for (const pages of [first, new Pages().ofBuckets(buckets)]) {
+    for (const bytes of pages) {
+      remaining -= bytes.length;
+      yield { bytes, remaining };
+    }
+  }
+  assert(remaining === 0, 'both passes have the same entries');
 }
 
 /** A page, as its parent refers to it. */
@@ -135,7 +149,8 @@ class Pages {
     }
     this.count += bytes.length / pageBytes;
     yield bytes;
-    return { id, key: entries[0]?.key ?? new Uint8Array(0) };
+    // A copy, because the key may be a view of much more memory.
+    return { id, key: Uint8Array.from(entries[0]?.key ?? []) };
   }
 }
 

@@ -47,6 +47,13 @@ export function revisionOf(position: Uint8Array): number {
   return revision;
 }
 
+/** The number within the revision of a valid position. @throws WireError */
+export function subRevisionOf(position: Uint8Array): number {
+  const number = new DataView(position.buffer, position.byteOffset).getBigUint64(9);
+  if (number >= 2n ** 32n) throw new WireError(`a revision with ${number} changes`);
+  return Number(number);
+}
+
 /** The SHA-256 of the first `length` bytes of a file. */
 export async function hashOf(file: string, length: number, reported: Reported): Promise<Buffer> {
   const hash = createHash('sha256');

@@ -27,6 +27,7 @@ import {
   positionBytes,
   revisionOf,
   StoredLease,
+  subRevisionOf,
 } from './etcd-file.js';
 
 const hashBytes = 32;
@@ -145,9 +146,10 @@ async function stateOf(
 
 function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {
   const modRevision = revisionOf(entry.key);
+  const position = { modRevision, subRevision: subRevisionOf(entry.key) };
   const { key, value, version, lease, ...revisions } = decode(KeyValue, entry.value);
   if (entry.key.length > positionBytes || key.length === 0) {
-    return { key, value: new Uint8Array(0), createRevision: 0, modRevision, version: 0, lease: 0 };
+    return { key, value: new Uint8Array(0), createRevision: 0, ...position, version: 0, lease: 0 };
   }
   if (revisions.mod_revision !== modRevision || version < 1 || !Number.isSafeInteger(version)) {
     throw new WireError(`a key with wrong numbers at revision ${modRevision}`);
@@ -156,7 +158,7 @@ function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {
   if (value.length > commandBytesMax) {
     throw tooLong('the value of key', key, value.length, commandBytesMax);
   }
-  return { key, value, createRevision: revisions.create_revision, modRevision, version, lease };
+  return { key, value, createRevision: revisions.create_revision, ...position, version, lease };
 }
 
 function nameOf(key: Uint8Array): string {

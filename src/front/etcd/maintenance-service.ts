@@ -1,0 +1,159 @@
+/**
+ * etcd's Maintenance service.
+ */
+
+import { GrpcFailure } from '../../grpc/grpc-status.js';
+import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
+import type { ValueOf, Writable } from '../../grpc/protobuf.js';
+import type { Alarm } from '../../machine/commands/cluster-commands.js';
+import { replyOf } from '../grpc/api.js';
+import { isLearner, memberWith } from './cluster-service.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcdErrors } from './etcd-errors.js';
+import {
+  AlarmRequest,
+  AlarmResponse,
+  DowngradeRequest,
+  Empty,
+  HashKVRequest,
+  HashResponse,
+  HeaderOnly,
+  MoveLeaderRequest,
+  SnapshotResponse,
+  StatusResponse,
+} from './etcd-messages.js';
+import { listedMembers } from './listed-members.js';
+import { LongCalls } from './long-calls.js';
+
+/** The version that clients receive. They compare three numbers. */
+export const etcdVersion = '3.6.14';
+const storageVersion = '3.6.0';
+
+/** The types of alarms by their numbers. */
+const alarmTypes = [undefined, 'NOSPACE', 'CORRUPT'] as const;
+
+/** The actions of Alarm by their numbers. */
+const [list, raise, clear] = [0, 1, 2];
+
+/** The methods by their names. */
+export function maintenanceService(context: EtcdContext): Service {
+  const { replica, options } = context;
+  const longCalls = new LongCalls(context.clock);
+  return {
+    Status: unary(Empty, StatusResponse, (_request, call) => call.reply(statusOf(context))),
+
+    Alarm: unary(AlarmRequest, AlarmResponse, (request, call) => alarm(context, request, call)),
+
+    Defragment: unary(Empty, HeaderOnly, (_request, call) => call.reply({})),
+
+    // etcd's hash covers its whole file, which no other program can have.
+    Hash: unary(Empty, HashResponse, (_request, call) => {
+      const { state } = context;
+      const header = context.header();
+      longCalls.run(call, options.storage.hash(state, state.revision), (hash) => {
+        call.reply({ header, hash });
+      });
+    }),
+
+    HashKV: unary(HashKVRequest, HashResponse, ({ revision }, call) => {
+      const { state } = context;
+      const { compactedRevision } = state.keyChanges;
+      const hash_revision = revision > 0 ? revision : state.revision;
+      if (hash_revision < compactedRevision) throw new GrpcFailure(etcdErrors.compacted);
+      if (hash_revision > state.revision) throw new GrpcFailure(etcdErrors.futureRevision);
+      const header = context.header();
+      longCalls.run(call, options.storage.hash(state, hash_revision), (hash) => {
+        call.reply({ header, hash, compact_revision: compactedRevision || -1, hash_revision });
+      });
+    }),
+
+    Snapshot: serverStreaming(Empty, SnapshotResponse, (_request, call) => {
+      longCalls.run(call, options.storage.snapshot(context.state), ({ bytes, remaining }) => {
+        call.send({ blob: bytes, remaining_bytes: remaining, version: storageVersion });
+      });
+    }),
+
+    MoveLeader: unary(MoveLeaderRequest, HeaderOnly, ({ targetID }, call) => {
+      if (replica.status().self.role !== 'leader') throw new GrpcFailure(etcdErrors.notLeader);
+      const target = memberWith(listedMembers(replica, options), targetID)?.member;
+      if (target?.role !== 'voter') throw new GrpcFailure(etcdErrors.badTransferee);
+      const answer = orFail(call, () => call.reply({}));
+      replica.operate({ type: 'transferLeader', to: String(target.memberId) }, answer);
+    }),
+
+    Downgrade: unary(DowngradeRequest, HeaderOnly, ({ action }, call) => {
+      call.fail(action === 2 ? etcdErrors.noDowngrade : etcdErrors.invalidDowngrade);
+    }),
+  };
+}
+
+function statusOf(context: EtcdContext): Writable<typeof StatusResponse.fields> {
+  const { replica, options } = context;
+  const { term, appliedIndex, commitIndex, leader, self } = replica.status();
+  const listed = listedMembers(replica, options);
+  const leading = listed.find(
+    ({ member }) => member !== null && member.memberId === leader?.memberId,
+  );
+  const { used = 0, limit = 0 } = replica.usages().find(({ name }) => name === 'state') ?? {};
+  const raised = replica.state?.alarms ?? [];
+  return {
+    header: context.header(),
+    version: etcdVersion,
+    storageVersion,
+    dbSize: Math.ceil(used),
+    dbSizeInUse: Math.ceil(used),
+    dbSizeQuota: limit,
+    leader: leading?.listing.id ?? 0,
+    raftIndex: commitIndex,
+    raftTerm: term,
+    raftAppliedIndex: appliedIndex,
+    errors: [
+      ...(leader === null ? [etcdErrors.noLeader.message] : []),
+      ...raised.map(({ member, type }) => `memberID:${member} alarm:${type} `),
+      ...(self.alarm === null ? [] : [self.alarm]),
+    ],
+    isLearner: listed.some((one) => one.listing.peerId === self.peerId && isLearner(one)),
+  };
+}
+
+function alarm(
+  context: EtcdContext,
+  request: ValueOf<typeof AlarmRequest>,
+  call: Call<Writable<typeof AlarmResponse.fields>>,
+): void {
+  const { action } = request;
+  const type = alarmTypes[request.alarm];
+  const answer = (all: readonly Alarm[]): void => {
+    const alarms = all.map((one) => ({
+      memberID: one.member,
+      alarm: alarmTypes.indexOf(one.type),
+    }));
+    call.reply({ header: context.header(), alarms });
+  };
+  if (action === list) {
+    context.whenCurrent(call, () => {
+      answer(alarmsOf(context).filter((one) => request.alarm === 0 || one.type === type));
+    });
+  } else if (type === undefined || (action !== raise && action !== clear)) answer([]);
+  else {
+    const member = BigInt.asUintN(64, BigInt(request.memberID));
+    const isRaised = action === raise;
+    context.execute({ op: 'setAlarm', type, member, isRaised }, call, (reply) => {
+      answer(isRaised || replyOf(reply, 'alarmSet').wasRaised ? [{ type, member }] : []);
+    });
+  }
+}
+
+/** The alarms of operators, and those that end with their cause: of members with a full disk, and
+ * of this one if its state has reached a limit. */
+function alarmsOf({ replica, options, state }: EtcdContext): readonly Alarm[] {
+  const { peerId } = replica.status().self;
+  const limits = replica.usages().filter(({ name }) => name.startsWith('state'));
+  const isFull = limits.some(({ used, limit }) => used >= limit);
+  const full = listedMembers(replica, options)
+    .filter(({ member }) => member?.disk === 'full' || (isFull && member?.peerId === peerId))
+    .map(({ listing }): Alarm => ({ type: 'NOSPACE', member: listing.id }));
+  const isFullToo = ({ type, member }: Alarm): boolean =>
+    full.some((one) => one.type === type && one.member === member);
+  return [...full, ...state.alarms.filter((one) => !isFullToo(one))];
+}

@@ -1,0 +1,81 @@
+/**
+ * Completes ranges that did not fit the answer of the store, and cannot be read in pages: those in
+ * a transaction, and those that are not sorted by key. Each is read again from the history, with
+ * higher limits.
+ *
+ * Invariant: a range sees the changes that its transaction has made before it, and no others.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { KeyOp, KeyResult, RangeOp } from '../../machine/commands/key-commands.js';
+import type { Backend } from '../grpc/api.js';
+
+/** Most keys, and most bytes, that are read again for one response. It is encoded in one turn of
+ * the event loop, which must be shorter than an election timeout. */
+const keysMax = 100_000;
+const bytesMax = 64 * 1024 * 1024;
+
+/** Whether a range has fewer keys than the client asked for, because they do not fit one read. etcd
+ * never does that, so clients would not notice it. */
+export function isCutShort(op: KeyOp, result: KeyResult): boolean {
+  if (op.op === 'range' && result.kind === 'range') {
+    return result.more && result.keys.length !== (op.limit || -1);
+  }
+  if (op.op !== 'txn' || result.kind !== 'txn') return false;
+  const ops = result.succeeded ? op.success : op.failure;
+  return result.results.some((inner, at) => isCutShort(ops[at] as KeyOp, inner));
+}
+
+/**
+ * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too large
+ * even so, or if its revision was compacted meanwhile.
+ * @param revision the store's after the operation
+ */
+export function withWholeRanges<Result extends KeyResult>(
+  { replica, clock }: Backend,
+  { op, result, revision }: { op: KeyOp; result: Result; revision: number },
+  done: (result: Result) => void,
+): void {
+  if (!isCutShort(op, result)) return done(result);
+  const cut: { range: RangeOp; found: KeyResult; changes: number }[] = [];
+  let changes = 0;
+  const find = (each: KeyOp, found: KeyResult): void => {
+    if (each.op === 'txn' && found.kind === 'txn') {
+      const ops = found.succeeded ? each.success : each.failure;
+      for (const [at, inner] of found.results.entries()) find(ops[at] as KeyOp, inner);
+    } else if (found.kind === 'put') changes += 1;
+    else if (found.kind === 'deleted') changes += found.count;
+    else if (each.op === 'range' && isCutShort(each, found))
+      cut.push({ range: each, found, changes });
+  };
+  find(op, result);
+  const before = changes > 0 ? revision - 1 : revision;
+  const whole = new Map<KeyResult, KeyResult>();
+  const completed = (found: KeyResult): KeyResult =>
+    found.kind === 'txn'
+      ? { ...found, results: found.results.map(completed) }
+      : (whole.get(found) ?? found);
+  const left = { keysMax, bytesMax };
+  const readNext = (): void => {
+    const next = cut[whole.size];
+    if (next === undefined) return done(completed(result) as Result);
+    const { range, found } = next;
+    const local = { ...left, changes: range.revision === 0 ? next.changes : 0 };
+    replica.readKeys(
+      { ...range, revision: range.revision || before, local },
+      'stale',
+      (outcome) => {
+        if (!outcome.ok || isCutShort(range, outcome.value.result)) {
+          return done(completed(result) as Result);
+        }
+        const again = outcome.value.result;
+        assert(again.kind === 'range', 'a range has a result of its kind');
+        whole.set(found, again);
+        left.keysMax -= again.keys.length;
+        for (const { key, value } of again.keys) left.bytesMax -= key.length + value.length;
+        clock.afterTurn(readNext);
+      },
+    );
+  };
+  readNext();
+}

@@ -1,0 +1,65 @@
+/**
+ * Alarms that an operator has raised through etcd's API. They stay until they are cleared.
+ *
+ * Invariant: an alarm takes effect at its place in the log, so all servers refuse the same commands.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Alarm, SetAlarm } from '../commands/cluster-commands.js';
+import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
+import type { WriteOp } from '../commands/key-commands.js';
+import { refused } from '../commands/refused.js';
+import { kindOf, weightOf } from '../formats.js';
+import { type AlarmRow, StateRowError } from '../snapshot/state-rows.js';
+import type { FrozenPart, StatePart } from '../state-part.js';
+
+/** Two for each member of a large cluster. */
+const alarmsMax = 128;
+
+/** The alarms of a machine. */
+export class Alarms implements StatePart<SetAlarm, AlarmRow> {
+  #raised: readonly Alarm[] = [];
+
+  /** The oldest first. */
+  get raised(): readonly Alarm[] {
+    return this.#raised;
+  }
+
+  /** Returns why an alarm forbids a command, or null. */
+  fault(command: Command | WriteOp): ErrorInfo | null {
+    if (this.#raised.length === 0) return null;
+    if (command.op === 'writeOnce') return this.fault(command.write);
+    const { op } = command;
+    if (kindOf.command[op] !== 'keys' && op !== 'grantLease' && op !== 'revokeLease') return null;
+    if (this.#raised.some(({ type }) => type === 'CORRUPT')) {
+      return { code: 'DAMAGED', message: forbiddenBy('CORRUPT') };
+    }
+    const adds = weightOf(command as Command, () => true) === 'adds';
+    return adds ? { code: 'STATE_FULL', message: forbiddenBy('NOSPACE') } : null;
+  }
+
+  apply(meta: ApplyMeta, { type, member, isRaised }: SetAlarm): Reply {
+    const others = this.#raised.filter((one) => one.type !== type || one.member !== member);
+    const wasRaised = others.length < this.#raised.length;
+    if (isRaised && others.length >= alarmsMax) {
+      return refused(meta, 'TOO_LARGE', `there are already ${alarmsMax} alarms`);
+    }
+    if (isRaised !== wasRaised) this.#raised = isRaised ? [...others, { type, member }] : others;
+    return { kind: 'alarmSet', wasRaised, index: meta.index, term: meta.term };
+  }
+
+  freeze(): FrozenPart {
+    return { rows: this.#raised.map((alarm) => ({ kind: 'alarm', ...alarm })) };
+  }
+
+  restore({ type, member }: AlarmRow): void {
+    if (this.#raised.length >= alarmsMax) throw new StateRowError('too many alarms');
+    this.#raised = [...this.#raised, { type, member }];
+  }
+
+  restored(): void {}
+}
+
+function forbiddenBy(type: Alarm['type']): string {
+  return `an operator has raised the alarm ${type}: clear it with etcdctl alarm disarm`;
+}

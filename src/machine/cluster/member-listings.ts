@@ -1,0 +1,39 @@
+/**
+ * The ids and URLs under which etcd's clients see the members. The machine only stores them. Whoever
+ * changes them has read them before, and tries again if another change came first.
+ */
+
+import type { Listings, SetListings } from '../commands/cluster-commands.js';
+import type { ApplyMeta, Reply } from '../commands/commands.js';
+import { refused } from '../commands/refused.js';
+import type { ListingsRow } from '../snapshot/state-rows.js';
+import type { FrozenPart, StatePart } from '../state-part.js';
+
+/** The listings of a machine. */
+export class MemberListings implements StatePart<SetListings, ListingsRow> {
+  #state: Listings = { index: 0, listings: [] };
+
+  /** A new object after every change. */
+  get state(): Listings {
+    return this.#state;
+  }
+
+  apply(meta: ApplyMeta, { index: expected, listings }: SetListings): Reply {
+    if (expected !== this.#state.index) {
+      return refused(meta, 'CONFLICT', 'the list of members has changed meanwhile');
+    }
+    const { index, term } = meta;
+    this.#state = { index, listings };
+    return { kind: 'listingsSet', index, term };
+  }
+
+  freeze(): FrozenPart {
+    return { rows: this.#state.index === 0 ? [] : [{ kind: 'listings', ...this.#state }] };
+  }
+
+  restore({ index, listings }: ListingsRow): void {
+    this.#state = { index, listings };
+  }
+
+  restored(): void {}
+}

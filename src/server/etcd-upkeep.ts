@@ -1,0 +1,146 @@
+/**
+ * What a server does regularly for etcd's API. It stores its URLs in its listing. As leader, it
+ * compacts the history as `auto-compaction-retention` says, and sets the limit of the history.
+ *
+ * Invariant: an automatic compaction leaves at least the history that the settings ask for.
+ */
+
+import type { Clock, Timer } from '../base/clock.js';
+import { keyHistorySetting } from '../base/limits.js';
+import { Queue } from '../base/queue.js';
+import { listedMembers } from '../front/etcd/listed-members.js';
+import { type Listings, listingLimits } from '../machine/commands/cluster-commands.js';
+import type { Command } from '../machine/commands/commands.js';
+import type { ReplicaApi, StateView } from '../replica/api.js';
+import { portOf } from '../wire/bytes/addresses.js';
+import { encodeCommand } from '../wire/log/command-codec.js';
+import type { ServerConfig } from './config.js';
+import { hashText } from './http-settings.js';
+import { stateBounds } from './state-bounds.js';
+
+/** Time between two looks, milliseconds. */
+const lookMillis = 250;
+
+/** As in etcd: the time between compactions by revision, and the longest between periodic ones. */
+const byRevisionMillis = 5 * 60_000;
+const periodicMillisMax = 6 * 60_000;
+
+const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+
+/** The settings that it uses. */
+export type UpkeepSettings = Pick<
+  ServerConfig,
+  | 'advertiseClientUrls'
+  | 'advertisePeerUrls'
+  | 'etcdListen'
+  | 'certFile'
+  | 'autoCompactionMode'
+  | 'autoCompactionRetention'
+  | 'historyMib'
+  | 'stateBytesMax'
+>;
+
+/** See the head of the file. */
+export class EtcdUpkeep {
+  readonly #settings: UpkeepSettings;
+  readonly #replica: Pick<ReplicaApi, 'state' | 'status' | 'execute'>;
+  readonly #clock: Clock;
+  /** Revisions that this server had, with their monotonic times, the oldest first. */
+  readonly #past = new Queue<{ readonly millis: number; readonly revision: number }>();
+  #compactAtMillis = 0;
+  /** The last listings in which this server's own one was correct. */
+  #checked: Listings | null = null;
+  #isExecuting = false;
+  #timer: Timer | null = null;
+
+  constructor(
+    settings: UpkeepSettings,
+    replica: Pick<ReplicaApi, 'state' | 'status' | 'execute'>,
+    clock: Clock,
+  ) {
+    this.#settings = settings;
+    this.#replica = replica;
+    this.#clock = clock;
+  }
+
+  start(): void {
+    this.#timer = this.#clock.after(lookMillis, () => this.start());
+    const { state } = this.#replica;
+    if (state === null || this.#isExecuting) return;
+    const command = this.#listing(state) ?? this.#historyLimit(state) ?? this.#compaction(state);
+    if (command === null) return;
+    this.#isExecuting = true;
+    // After a failure, a later look finds the same work.
+    this.#replica.execute(encodeCommand(command), () => {
+      this.#isExecuting = false;
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #listing({ listings: stored }: StateView): Command | null {
+    if (stored === this.#checked) return null;
+    const { peerId } = this.#replica.status().self;
+    const listings = listedMembers(this.#replica, { hash: hashText }).map(({ listing }) => listing);
+    const own = listings.find((listing) => listing.peerId === peerId);
+    if (own === undefined || listings.length > listingLimits.listings) return null;
+    const clientUrls = clientUrlsOf(this.#settings);
+    // Those of MemberAdd and MemberUpdate stay.
+    const peerUrls = own.peerUrls.length > 0 ? own.peerUrls : this.#settings.advertisePeerUrls;
+    const old = stored.listings.find((listing) => listing.peerId === peerId);
+    if (`${clientUrls} ${peerUrls}` === `${old?.clientUrls ?? ''} ${old?.peerUrls ?? ''}`) {
+      this.#checked = stored;
+      return null;
+    }
+    const changed = listings.with(listings.indexOf(own), { ...own, peerUrls, clientUrls });
+    return { op: 'setListings', tag: null, index: stored.index, listings: changed };
+  }
+
+  #historyLimit(state: StateView): Command | null {
+    const { historyMib, stateBytesMax } = this.#settings;
+    const { name, least, most } = keyHistorySetting;
+    const { index, words } = state.policy();
+    if (historyMib === null || words.some((word) => word.name === name) || !this.#leads)
+      return null;
+    const { total = 0, heap = 0 } = stateBounds(stateBytesMax || null) ?? {};
+    const quarter = Math.floor(Math.min(total, heap) / 4 / 2 ** 20);
+    const value = historyMib === 'auto' ? Math.min(Math.max(least, quarter), most) : historyMib;
+    return { op: 'setPolicy', words: [{ name, value: String(value) }], expectedIndex: index };
+  }
+
+  #compaction(state: StateView): Command | null {
+    const millis = this.#clock.monotonicMillis();
+    if (millis < this.#compactAtMillis) return null;
+    const { autoCompactionMode, autoCompactionRetention } = this.#settings;
+    const [, digits, unit = 'h'] = /^(\d+)(\D+)?$/.exec(autoCompactionRetention) ?? [];
+    const count = Number(digits);
+    if (count === 0) return null;
+    let revision = 0;
+    if (autoCompactionMode === 'revision') {
+      this.#compactAtMillis = millis + byRevisionMillis;
+      revision = state.revision - count;
+    } else {
+      const keptMillis = count * (units[unit] ?? 1);
+      this.#compactAtMillis = millis + Math.min(keptMillis / 10, periodicMillisMax);
+      // Followers take note too, so that a new leader can go on at once.
+      this.#past.push({ millis, revision: state.revision });
+      while ((this.#past.at(0)?.millis ?? millis) <= millis - keptMillis) {
+        revision = this.#past.shift()?.revision ?? 0;
+      }
+    }
+    if (revision <= state.keyChanges.compactedRevision || !this.#leads) return null;
+    return { op: 'compactKeys', tag: null, revision };
+  }
+
+  get #leads(): boolean {
+    return this.#replica.status().self.role === 'leader';
+  }
+}
+
+function clientUrlsOf({ advertiseClientUrls, etcdListen, certFile }: UpkeepSettings) {
+  if (advertiseClientUrls.length > 0) return advertiseClientUrls;
+  const fixed = etcdListen.filter((address) => portOf(address) > 0).slice(0, listingLimits.urls);
+  return fixed.map((address) => `${certFile === null ? 'http' : 'https'}://${address}`);
+}
