@@ -1,6 +1,6 @@
 /**
  * A simulated client of etcd. Like Go's `clientv3`, it has connections to several servers, and
- * never repeats a write. It stays with a server for some calls, and leaves one that is unavailable.
+ * never repeats a write. It stays with a server for some calls, and leaves one that fails.
  * Every header and every error is checked (etcd-judge.ts).
  */
 
@@ -133,9 +133,10 @@ export class EtcdClient {
     const { trace, marks } = this.world;
     trace.event(`${this.process.name}: ${status.message}`, `in ${path} at ${address}`);
     if (status === sentAway) marks.hit('etcd call sent away');
-    const isAway = status.code === statusCode.unavailable;
-    if (isAway && address === this.#address) this.#address = null;
-    return failureOf(path, status, allowed);
+    const failure = failureOf(path, status, allowed);
+    const isUnwell = failure === 'undone' || failure === 'unknown';
+    if (isUnwell && address === this.#address) this.#address = null;
+    return failure;
   }
 
   #choose(): { readonly address: string; readonly channel: GrpcChannel } {
