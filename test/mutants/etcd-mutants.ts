@@ -129,6 +129,14 @@ const watches: readonly Omit<Mutant, 'traps'>[] = [
     killer: worlds,
     why: 'a restarted server sends old changes as new ones',
   },
+  {
+    name: 'etcd-watch-ended-for-good',
+    file: watch,
+    from: 'this.#call.fail(etcdErrors.stopped);',
+    to: 'this.#call.fail(etcdErrors.noLeader);',
+    killer: worlds,
+    why: "Go's client gives up its watches at a server that has just started",
+  },
 ];
 
 const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
@@ -198,9 +206,37 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   },
 ];
 
+const permissions: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'etcd-write-behind-a-revocation',
+    file: 'src/machine/machine.ts',
+    from: 'if (denial !== null) return refusedWith(meta, denial);',
+    to: '',
+    killer: worlds,
+    why: 'a user writes through a server that has not applied the revocation yet',
+  },
+  {
+    name: 'etcd-read-behind-a-revocation',
+    file: 'src/front/grpc/guarded-calls.ts',
+    from: 'if (this.#mayAnswer()) this.#call.reply',
+    to: 'this.#call.reply',
+    killer: worlds,
+    why: 'a read waits for the leader, and then shows what its user may no longer see',
+  },
+  {
+    name: 'etcd-watch-behind-a-revocation',
+    file: watch,
+    from: 'onAuthChanged(() => this.#checkAll())',
+    to: 'onAuthChanged(() => undefined)',
+    killer: worlds,
+    why: 'a user keeps receiving changes of a key',
+  },
+];
+
 /** Rules of etcd's API, each broken. */
 export const etcdMutants: readonly Mutant[] = [
   ...mistakesOfOthers,
   ...watches,
   ...readsAndWrites,
+  ...permissions,
 ].map((mutant) => ({ ...mutant, traps: [] }));

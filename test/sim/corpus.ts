@@ -27,6 +27,7 @@ import {
   streamsClass,
   unknownPeersClass,
   upgradesClass,
+  usersClass,
   watchesClass,
 } from './swarm.js';
 
@@ -57,6 +58,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'disks', classes: [lostDiskClass] },
   { word: 'jobs', classes: [jobsClass] },
   { word: 'etcd', classes: [etcdClass] },
+  { word: 'users', classes: [usersClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

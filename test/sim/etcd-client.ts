@@ -14,8 +14,10 @@ import {
   failureOf,
   type HeaderCheck,
   type HeaderChecker,
+  isResumed,
   type Refusal,
 } from './etcd-judge.js';
+import { rpcs } from './etcd-words.js';
 import { GrpcChannel, type OpenCall, type Rpc, type Status, sentAway } from './grpc-channel.js';
 import type { SimProcess } from './sim-process.js';
 import { demand } from './violation.js';
@@ -108,11 +110,14 @@ export class EtcdClient {
     receiver: { message(response: MessageOf<R>): void; ended(): void },
   ): EtcdStream<Q> {
     const { address, channel } = this.#choose();
+    const needsLeader = this.rng.below(2) === 0;
     const call = channel.open(rpc, {
-      metadata: this.rng.below(2) === 0 ? ['hasleader', 'true'] : [],
+      metadata: needsLeader ? ['hasleader', 'true'] : [],
       message: receiver.message,
       ended: (status) => {
         this.#failed(address, rpc, status, []);
+        const isRight = needsLeader || rpc.path !== rpcs.watch.path || isResumed(status);
+        demand(isRight, () => `${address} has ended watches for good: ${status.message}`);
         receiver.ended();
       },
     });

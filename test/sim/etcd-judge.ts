@@ -7,6 +7,7 @@
  */
 
 import type { ResponseHeader } from '../../src/front/etcd/etcd-messages.js';
+import { statusCode } from '../../src/grpc/grpc-status.js';
 import { connectionLost, notSent, type Status, sentAway } from './grpc-channel.js';
 import { demand } from './violation.js';
 
@@ -19,6 +20,11 @@ export const refusals = {
   leaseNotFound: '5 etcdserver: requested lease not found',
   lockWithoutLease: '2 etcdserver: requested lease not found',
   sessionExpired: '2 mutex: session is expired',
+  denied: '7 etcdserver: permission denied',
+  userExists: '9 etcdserver: user name already exists',
+  roleExists: '9 etcdserver: role name already exists',
+  roleNotGranted: '9 etcdserver: role is not granted to the user',
+  notGranted: '9 etcdserver: permission is not granted to the role',
 } as const;
 
 /** The name of such an error. */
@@ -52,6 +58,11 @@ export function failureOf(path: string, status: Status, allowed: readonly Refusa
   const failure = failures.get(word) ?? allowed.find((name) => refusals[name] === word);
   demand(failure !== undefined, () => `${path} ended with ${word}`);
   return failure;
+}
+
+/** Whether Go's client resumes its watches after this error. Otherwise they end for good. */
+export function isResumed({ code, message }: Status): boolean {
+  return code === statusCode.unavailable && message !== 'etcdserver: no leader';
 }
 
 /** Checks the header of a response, and returns its revision.

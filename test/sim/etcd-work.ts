@@ -6,12 +6,14 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
+import { guest } from './auth-model.js';
 import { EtcdClient } from './etcd-client.js';
 import { HeaderChecker } from './etcd-judge.js';
 import { EtcdKeyWork } from './etcd-key-work.js';
 import { EtcdLockWork } from './etcd-lock-work.js';
+import { EtcdUserWork } from './etcd-user-work.js';
 import { EtcdWatchWork } from './etcd-watch-work.js';
-import { etcdClass } from './swarm.js';
+import { etcdClass, usersClass } from './swarm.js';
 import type { World } from './world.js';
 
 /** Two clients compete for the lock. */
@@ -35,7 +37,9 @@ interface Program {
 /** The etcd workload of a world. */
 export class EtcdWork {
   readonly #world: World;
+  readonly #clients: EtcdClient[] = [];
   readonly #programs: Program[] = [];
+  readonly #headers = new HeaderChecker();
   #isResting = false;
 
   constructor(world: World) {
@@ -43,12 +47,10 @@ export class EtcdWork {
   }
 
   start(): void {
-    const world = this.#world;
-    if (!world.swarm.faults.has(etcdClass)) return;
-    const headers = new HeaderChecker();
+    const { faults } = this.#world.swarm;
+    if (!faults.has(etcdClass)) return;
     for (let i = 0; i < clientCount; i++) {
-      const { host } = world.clients[i % world.clients.length] as World['clients'][number];
-      const client = new EtcdClient(world, `e${i + 1}`, host, headers);
+      const client = this.#newClient(`e${i + 1}`);
       const program = {
         client,
         keys: new EtcdKeyWork(client),
@@ -56,8 +58,13 @@ export class EtcdWork {
         lock: new EtcdLockWork(client),
       };
       this.#programs.push(program);
-      this.#stepLater(program);
+      this.#repeat(client, () => (this.#isResting ? this.#rest(program) : this.#step(program)));
     }
+    if (!faults.has(usersClass)) return;
+    const [operator, client] = [this.#newClient('operator'), this.#newClient(guest)];
+    const users = new EtcdUserWork(operator, client);
+    this.#repeat(operator, () => this.#isFree(operator) && users.operate());
+    this.#repeat(client, () => this.#isFree(client) && users.visit());
   }
 
   /** The faults end. The clients only complete what is open. */
@@ -67,8 +74,11 @@ export class EtcdWork {
 
   /** What a client still waits for, one line; null: nothing. */
   owed(): string | null {
+    for (const { process, open } of this.#clients) {
+      if (open > 0) return `${process.name} waits for ${open} answers`;
+    }
     for (const { client, watches } of this.#programs) {
-      const owed = client.open > 0 ? `${client.open} calls have no answer` : watches.owed;
+      const { owed } = watches;
       if (owed !== null) return `${client.process.name}: ${owed}`;
     }
     return null;
@@ -76,7 +86,7 @@ export class EtcdWork {
 
   /** Ends all clients. */
   finish(): void {
-    for (const { client } of this.#programs) client.die();
+    for (const client of this.#clients) client.die();
   }
 
   /** How long any of the clients still considers a lease valid, milliseconds. */
@@ -84,20 +94,35 @@ export class EtcdWork {
     return Math.max(0, ...this.#programs.map(({ lock }) => lock.believedMillis(lease)));
   }
 
-  #stepLater(program: Program): void {
-    const { process, rng } = program.client;
-    process.after(rng.below(2 * this.#world.swarm.workload.pauseMillis) + 1, () => {
-      if (this.#isResting) {
-        program.lock.rest();
-        if (program.watches.owed !== null) program.watches.requestProgress();
-      } else this.#step(program);
-      this.#stepLater(program);
+  #newClient(name: string): EtcdClient {
+    const { clients } = this.#world;
+    const { host } = clients[this.#clients.length % clients.length] as World['clients'][number];
+    const client = new EtcdClient(this.#world, name, host, this.#headers);
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Calls `step` at the pace of the world's clients. */
+  #repeat(client: EtcdClient, step: () => unknown): void {
+    client.process.after(client.rng.below(2 * this.#world.swarm.workload.pauseMillis) + 1, () => {
+      step();
+      this.#repeat(client, step);
     });
+  }
+
+  /** Whether a client may begin another call. */
+  #isFree({ open }: EtcdClient): boolean {
+    return !this.#isResting && open < openMax;
+  }
+
+  #rest({ watches, lock }: Program): void {
+    lock.rest();
+    if (watches.owed !== null) watches.requestProgress();
   }
 
   #step({ client, keys, watches, lock }: Program): void {
     const { process, rng } = client;
-    for (let burst = rng.below(8) === 0 ? 5 : 1; burst > 0 && client.open < openMax; burst--) {
+    for (let burst = rng.below(8) === 0 ? 5 : 1; burst > 0 && this.#isFree(client); burst--) {
       keys.ask(lock.leases);
     }
     watches.ask();

@@ -10,7 +10,7 @@ import { sample } from '../soak.js';
 import { calmSwarm } from './many-servers.js';
 import { Marks } from './marks.js';
 import { inMacroTask } from './scheduler.js';
-import { etcdClass, type FaultClass, overlapClass } from './swarm.js';
+import { etcdClass, type FaultClass, overlapClass, usersClass } from './swarm.js';
 import { World } from './world.js';
 
 const servers = 3;
@@ -19,7 +19,7 @@ const seconds = 30;
 /** The faults of the worlds, in turn. */
 const mixes: readonly (readonly FaultClass[])[] = [
   ['crash', 'restart', 'leadercut', 'break'],
-  ['power', 'partition', 'oneway', 'transfer'],
+  ['power', 'partition', 'oneway', 'transfer', usersClass],
 ];
 
 function play(seed: number): World {
@@ -30,6 +30,9 @@ function play(seed: number): World {
       ...calm,
       faults: new Set([etcdClass, overlapClass, ...(mixes[seed % mixes.length] ?? [])]),
       faultEveryMillis: 1500,
+      // Servers start from snapshots, and those that were away get one.
+      snapshotEntries: 200,
+      laggardBytesMax: 0,
       // Slow answers leave many writes under way when a fault strikes.
       network: { ...calm.network, latencyMillisSpread: 40 },
       disk: { ...calm.disk, syncMillisSpread: 40 },
@@ -53,6 +56,7 @@ test('clients of etcd get what they are promised, while servers fail', async () 
     'etcd watch overtaken by a compaction',
     'etcd lock passed on',
     'puts shared an entry',
+    'etcd watch lost its permission',
     'session command repeated',
     'lease expired',
   ] as const;

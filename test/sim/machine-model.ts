@@ -5,6 +5,7 @@
  */
 
 import type { LeaseId } from '../../src/base/lease-id.js';
+import type { ChangeAuth } from '../../src/machine/commands/auth-commands.js';
 import type {
   Append,
   ApplyMeta,
@@ -31,6 +32,7 @@ import type {
 import { firstVersion } from '../../src/machine/versions.js';
 import type { Index } from '../../src/raft/types.js';
 import { KeyModel, type ModelChange } from '../machine/key-model.js';
+import { AuthModel, guest } from './auth-model.js';
 import { DeadlineModel } from './deadline-model.js';
 import { GroupModel } from './group-model.js';
 import { LeaseModel } from './lease-model.js';
@@ -64,6 +66,8 @@ interface Session {
   next: number;
   acknowledged: number;
   readonly replies: Map<number, string>;
+  /** Its commands need the permission of the guest. Other callers are root. */
+  readonly isGuest: boolean;
 }
 
 type OnceCommand =
@@ -74,6 +78,7 @@ type OnceCommand =
   | GrantLease
   | RevokeLease
   | GroupCommand
+  | ChangeAuth
   | WriteOnce;
 
 /** A reply as a string. Equal replies have equal strings. Error messages are ignored. */
@@ -98,6 +103,8 @@ export function replyWord(reply: Reply): string {
       return `compacted ${reply.revision} ${reply.index} ${reply.term}`;
     case 'policySet':
       return `policySet ${reply.index} ${reply.term}`;
+    case 'authChanged':
+      return `authChanged ${reply.fault} ${reply.index} ${reply.term}`;
     case 'stateChecked':
       return `stateChecked ${reply.index} ${reply.term}`;
     case 'versionRaised':
@@ -142,6 +149,7 @@ const noConditions: AppendConditions = { expectSeq: null, fence: null, view: nul
 export class MachineModel {
   readonly streams = new Map<string, StreamModel>();
   readonly keys = new Map<string, KeyState[]>();
+  readonly auth = new AuthModel();
   readonly leases = new LeaseModel();
   readonly store = new KeyModel(this.leases.leases);
   readonly groups = new GroupModel(this.leases.leases, this.streams);
@@ -208,9 +216,9 @@ export class MachineModel {
   }
 
   #reply(index: Index, term: number, command: Command): string {
-    if (command.op === 'changeAuth') throw new Error('these worlds have no users');
     if (command.op === 'registerSession' || command.op === 'registerCaller') {
-      this.#sessions.set(index, { next: 1, acknowledged: 1, replies: new Map() });
+      const isGuest = command.op === 'registerCaller' && command.caller.name === guest;
+      this.#sessions.set(index, { next: 1, acknowledged: 1, replies: new Map(), isGuest });
       return `session ${index}`;
     }
     if (command.op === 'closeSession') {
@@ -239,7 +247,8 @@ export class MachineModel {
       if (tag.sequence < session.acknowledged) return `refused REPLY_FORGOTTEN ${index} `;
       return session.replies.get(tag.sequence) as string;
     }
-    const word = this.#do(index, term, command);
+    const isDenied = session.isGuest && !this.auth.admitsGuest;
+    const word = isDenied ? deniedWord(index, command) : this.#do(index, term, command);
     session.replies.set(tag.sequence, word);
     session.next += 1;
     session.acknowledged = Math.max(session.acknowledged, tag.acknowledgedBelow);
@@ -284,6 +293,9 @@ export class MachineModel {
   #do(index: Index, term: number, command: OnceCommand): string {
     if (command.op === 'grantLease' || command.op === 'revokeLease') {
       return this.#lease(index, term, command);
+    }
+    if (command.op === 'changeAuth') {
+      return `authChanged ${this.auth.change(index, command.change)} ${index} ${term}`;
     }
     if (command.op === 'deleteGroup') throw new Error('the model cannot delete a group');
     if (command.op === 'skipRevisions') throw new Error('the model cannot skip revisions');
@@ -388,6 +400,11 @@ export class MachineModel {
     this.streams.set(name, stream);
     return `streamChanged ${JSON.stringify(inOrder(stream.state()))} ${index} ${term}`;
   }
+}
+
+function deniedWord(index: Index, command: OnceCommand): string {
+  const writes = command.op === 'putEach' ? command.puts : [command];
+  return writes.map(() => `refused PERMISSION_DENIED ${index} `).join('; ');
 }
 
 function keyWord(result: WriteResult, index: Index, place: string): string {

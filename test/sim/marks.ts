@@ -105,6 +105,7 @@ export const markNames = [
   'etcd watch overtaken by a compaction',
   'etcd lock passed on',
   'puts shared an entry',
+  'etcd watch lost its permission',
 ] as const;
 
 /** The name of a mark. */

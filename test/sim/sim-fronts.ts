@@ -16,11 +16,12 @@ import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
+import { guest } from './auth-model.js';
 import type { ConnectionEnd } from './connection.js';
 import type { Network, Protocol } from './network.js';
 import type { SimProcess } from './sim-process.js';
 import { SimSocket } from './sim-socket.js';
-import type { FaultClass } from './swarm.js';
+import { type FaultClass, usersClass } from './swarm.js';
 
 /** What a front end gets from its server. */
 export interface FrontDeps {
@@ -32,7 +33,8 @@ export interface FrontDeps {
 /** A front end, and how it accepts a connection. */
 interface Hosted {
   readonly front: Front;
-  readonly accept: (socket: Socket) => void;
+  /** @param user whom the client's certificate names, in worlds with users */
+  readonly accept: (socket: Socket, user: string | undefined) => void;
 }
 
 const fronts: Readonly<Record<Protocol, (deps: FrontDeps) => Hosted>> = { etcd: etcdFront };
@@ -40,10 +42,12 @@ const fronts: Readonly<Record<Protocol, (deps: FrontDeps) => Hosted>> = { etcd: 
 /** These front ends of one run of a server. */
 export class SimFronts {
   readonly #network: Network;
+  readonly #hasUsers: boolean;
   readonly #hosted = new Map<string, Hosted>();
 
   constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
     this.#network = deps.network;
+    this.#hasUsers = kinds.has(usersClass);
     for (const [protocol, create] of Object.entries(fronts)) {
       if (!kinds.has(protocol as Protocol)) continue;
       const hosted = create(deps);
@@ -54,7 +58,9 @@ export class SimFronts {
 
   accept(protocol: Protocol, end: ConnectionEnd): void {
     const socket = new SimSocket(end, this.#network);
-    (this.#hosted.get(protocol) as Hosted).accept(socket as unknown as Socket);
+    const user = end.other.process.name === guest ? guest : 'root';
+    const { accept } = this.#hosted.get(protocol) as Hosted;
+    accept(socket as unknown as Socket, this.#hasUsers ? user : undefined);
   }
 
   /** See `Front.leave`. */
@@ -79,11 +85,15 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     clock,
     log,
     hostNames: [],
-    logins: nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
+    logins: {
+ ...nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
+// A random key would make each run of a seed different.
+newKey: () => new Uint8Array(32).fill(clock.number),
+},
     apis: (backend) => [etcdApi(backend, options)],
   });
   return {
     front,
-    accept: (socket) => front.accept(socket, { isOnThisHost: false, usesTls: false }),
+    accept: (socket, certifiedName) => front.accept(socket, { isOnThisHost: false, usesTls: false, certifiedName }),
   };
 }

@@ -237,7 +237,7 @@ export class SimServer {
         fatal: (reason) => this.#fail(reason),
       },
     );
-    const front = new NativeFront({}, { clock, log });
+    const front = new NativeFront({}, { clock, log, isRoot: () => true });
     front.serve(replica);
     const others = new SimFronts(swarm.faults, replica, this.#deps);
     this.#fronts = [front, others];

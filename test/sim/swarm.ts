@@ -117,6 +117,9 @@ export const jobsClass = 'jobs';
 /** Not a fault: servers serve etcd's API, and clients use it (etcd-work.ts). */
 export const etcdClass = 'etcd';
 
+/** Not a fault: in half of the worlds with etcd, a user loses its access (etcd-user-work.ts). */
+export const usersClass = 'users';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -141,6 +144,7 @@ export const faultClasses = [
   lostDiskClass,
   jobsClass,
   etcdClass,
+  usersClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -285,7 +289,7 @@ export function drawSwarm(
   isOn(restoreClass, draws.restores, 3);
   isOn(lostDiskClass, draws.disks, 3);
   isOn(jobsClass, draws.queues, 4);
-  isOn(etcdClass, draws.etcd, 4);
+  if (isOn(etcdClass, draws.etcd, 4)) isOn(usersClass, draws.etcd, 2);
   const servers = isTogether ? bootstrapped.servers : (given.servers ?? drawn);
   // With compaction, a changed state that is not detected yet could spread in a snapshot.
   const isCompacted = !areCompared && !given.without.has(compactionClass);
