@@ -113,10 +113,10 @@ function keepAlive(
   answered: () => void,
 ): void {
   // From before the renewal. With a later revision, a client could assume that deleted keys exist.
-  const header = context.header();
+  const { revision } = context.replica;
   const renewed = orFail(call, (reply: Reply) => {
     const [ttlMillis = 0] = replyOf(reply, 'leasesRenewed').ttls;
-    call.send({ header, ID, TTL: Math.floor(ttlMillis / 1000) });
+    call.send({ header: context.header(revision), ID, TTL: Math.floor(ttlMillis / 1000) });
     answered();
   });
   context.session.executeRepeatable({ op: 'renewLeases', leases: [ID] }, renewed);

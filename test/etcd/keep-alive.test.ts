@@ -1,0 +1,29 @@
+/**
+ * The header of a renewal that takes long, as during a failover.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { WriteAnswer } from '../../src/front/base/gathered-puts.js';
+import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
+import { leaseService } from '../../src/front/etcd/lease-service.js';
+import type { Call, StreamMethod } from '../../src/grpc/methods.js';
+
+test('a renewal shows the revision from before it, and the term from after it', () => {
+  const replica = { revision: 5, term: 1 };
+  const answers: WriteAnswer[] = [];
+  const context = {
+    replica,
+    header: (revision = replica.revision) => ({ revision, raft_term: replica.term }),
+    session: { executeRepeatable: (_command: object, answer: WriteAnswer) => answers.push(answer) },
+  };
+  const sent: object[] = [];
+  const call = { send: (response: object) => sent.push(response) };
+  const method = leaseService(context as unknown as EtcdContext)['LeaseKeepAlive'] as StreamMethod;
+  method.open(call as unknown as Call<never>).message({ ID: 7 } as never);
+  Object.assign(replica, { revision: 6, term: 2 });
+  answers[0]?.({ ok: true, value: { kind: 'leasesRenewed', ttls: [3000], index: 9, term: 2 } });
+  assert.equal(sent, [{ header: { revision: 5, raft_term: 2 }, ID: 7, TTL: 3 }]);
+});
+
+test.run();
