@@ -173,7 +173,7 @@ export interface ReplicaApi {
   readonly clusterId: string | null;
   /** This server's member id; null while it is in no cluster. */
   readonly memberId: MemberId | null;
-  /** The newest Raft term that this server has seen. It never falls. */
+  /** The newest Raft term on this server's disk. It never falls, not even after a crash. */
   readonly term: Term;
   /** The newest revision of the key-value store that this server has applied. */
   readonly revision: number;

@@ -231,6 +231,10 @@ export class Member {
     this.#driver.start(isBootstrapped);
   }
 
+  get durableTerm(): Term {
+    return this.#driver.durableTerm;
+  }
+
   /** Stops: answers waiting requests and closes the log. */
   stop(): Promise<void> {
     return new Promise((closed) => {

@@ -502,7 +502,7 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   get term(): Term {
-    return this.#member?.core.term ?? 0;
+    return this.#member?.durableTerm ?? 0;
   }
 
   get revision(): number {

@@ -1,6 +1,6 @@
 /**
  * Mutants of etcd's API: mistakes that other compatible servers have made, and one or more for each
- * property that the simulator checks. The simulator kills all that a client of gRPC can observe.
+ * property that the simulator checks. It kills them, unless it meets the case too rarely.
  */
 
 import type { Mutant } from './mutant.js';
@@ -203,6 +203,14 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
     to: 'raft_term: this.replica.leaderless() === null ? term : 0 }',
     killer: worlds,
     why: 'Patroni stops using the server',
+  },
+  {
+    name: 'term-shown-before-the-disk',
+    file: 'src/replica/consensus/driver.ts',
+    from: 'this.#issued += 1;',
+    to: 'this.#issued += 1; this.durableTerm = hardState?.term ?? this.durableTerm;',
+    killer: { file: 'replica/driver.test.ts', test: 'a term only when it is on disk' },
+    why: 'a server shows a lower term after a power cut',
   },
 ];
 

@@ -28,6 +28,7 @@ class Stage {
 
   constructor() {
     const core = {
+      term: 1,
       start: () => [],
       step: (input: Input) => {
         this.inputs.push(input);
@@ -92,6 +93,15 @@ test('trap 30: a promise leaves when every write before it is on disk, and not b
   assert.equal(stage.sent, [3, 1, 2, 4]);
   stage.play(send(5, 'persisted'));
   assert.equal(stage.sent, [3, 1, 2, 4, 5], 'nothing is under way');
+});
+
+test('clients are shown a term only when it is on disk', () => {
+  const stage = new Stage();
+  stage.play({ ...write, hardState: { term: 2, vote: 0 } }, write);
+  assert.is(stage.driver.durableTerm, 1);
+  stage.written();
+  stage.written();
+  assert.is(stage.driver.durableTerm, 2);
 });
 
 test('a disk that takes for ever does not fill the memory: the oldest promises are lost', () => {

@@ -86,14 +86,15 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     log,
     hostNames: [],
     logins: {
- ...nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
-// A random key would make each run of a seed different.
-newKey: () => new Uint8Array(32).fill(clock.number),
-},
+      ...nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
+      // A random key would make each run of a seed different.
+      newKey: () => new Uint8Array(32).fill(clock.number),
+    },
     apis: (backend) => [etcdApi(backend, options)],
   });
   return {
     front,
-    accept: (socket, certifiedName) => front.accept(socket, { isOnThisHost: false, usesTls: false, certifiedName }),
+    accept: (socket, certifiedName) =>
+      front.accept(socket, { isOnThisHost: false, usesTls: false, certifiedName }),
   };
 }

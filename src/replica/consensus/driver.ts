@@ -64,6 +64,8 @@ export interface DriverDeps {
 
 /** Runs one core over one log. */
 export class Driver {
+  /** The newest term that is on disk. */
+  durableTerm: Term;
   readonly #core: RaftCore;
   readonly #store: LogStore;
   readonly #clock: Clock;
@@ -86,6 +88,7 @@ export class Driver {
   constructor(tickMillis: number, deps: DriverDeps) {
     this.#tickMillis = tickMillis;
     this.#core = deps.core;
+    this.durableTerm = deps.core.term;
     this.#store = deps.store;
     this.#clock = deps.clock;
     this.#events = deps.events;
@@ -274,6 +277,7 @@ export class Driver {
       if (this.#stopped) return;
       assert(number === this.#durable + 1, 'persists end in the order in which they began');
       this.#durable = number;
+      this.durableTerm = hardState?.term ?? this.durableTerm;
       this.#release();
       this.#fact({ type: 'persisted', index: lastIndex, term: lastTerm });
     });
