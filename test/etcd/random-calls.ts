@@ -188,9 +188,20 @@ export class RandomCalls {
   #wholeTxn(): Record<string, unknown> {
     for (;;) {
       this.#has = { put: false, deletionToLast: false };
-      const txn = this.#txn(this.#isOld && this.#alarm !== null ? 2 : 0);
+      const mayNest = !this.#isOld || this.#alarm === null;
+      const txn = mayNest && this.#chance(0.1) ? this.#putThenDelete() : this.#txn(mayNest ? 0 : 2);
       if (!this.#has.put || !this.#has.deletionToLast) return txn;
     }
+  }
+
+  /** The only way to change a key twice in one revision. Chance alone seldom finds it. */
+  #putThenDelete(): Record<string, unknown> {
+    const ops = [
+      { request_put: this.#put() },
+      this.#op(2),
+      { request_delete_range: this.#delete() },
+    ];
+    return { success: ops.map((op) => ({ request_txn: { success: [op] } })) };
   }
 
   #put(): Record<string, unknown> {

@@ -46,6 +46,7 @@ const histories: readonly (readonly [string, number, ...Change[]])[] = [
   ['a complete history', 0, created, [3, 'a', 2, 2], [4, 'a', 0, 0], [5, 'a', 5, 1]],
   ['a missing version', 4, created, [4, 'a', 2, 3], [5, 'b', 5, 1]],
   ['the deletion of an unknown key', 3, created, [3, 'b', 0, 0], [4, 'b', 4, 1]],
+  ['a missing version within a revision', 4, created, [3, 'a', 2, 2], [3, 'a', 2, 4]],
   ['two changes of a key in one revision', 3, created, [3, 'a', 2, 3], [3, 'a', 0, 0]],
 ];
 

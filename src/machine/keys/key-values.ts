@@ -225,7 +225,9 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     const now = new KeyVersion(old?.key ?? key, numbers, old);
     if (now.isLive) this.#values.place(now, value.length).set(value);
     this.#write(now, old);
-    return nextFault(numbers, old) === null ? 0 : modRevision;
+    if (nextFault(numbers, old) === null) return 0;
+    // A snapshot can begin with a revision only if the changes within it follow from each other.
+    return old?.modRevision === modRevision ? modRevision + 1 : modRevision;
   }
 
   /** Ends the replay, continues behind the gap, and compacts up to a revision. All leases of live
