@@ -38,6 +38,7 @@ import { storageMutants } from './storage-mutants.js';
 import { streamMutants } from './stream-mutants.js';
 import { transferMutants } from './transfer-mutants.js';
 import { watchMutants } from './watch-mutants.js';
+import { zooKeeperMutants } from './zookeeper-mutants.js';
 
 /** Every mutant, each name once. */
 export const mutants: readonly Mutant[] = [
@@ -57,6 +58,7 @@ export const mutants: readonly Mutant[] = [
   ...maintenanceMutants,
   ...lockMutants,
   ...queueMutants,
+  ...zooKeeperMutants,
   ...watchMutants,
   ...readerMutants,
   ...entityMutants,

@@ -27,7 +27,7 @@ const oddIds = ['world all', 'digest ann', 'digest a:b:c', 'ip 1.2.3', 'ip 1.2.3
 
 /** Makes the requests of one test. */
 export class RandomRequests {
-  /** Paths that a server has chosen lately, and zxids that it has reported. */
+  /** Paths that a server has chosen lately. */
   readonly created: string[] = [];
   readonly #rng: Rng;
 
@@ -43,7 +43,7 @@ export class RandomRequests {
     if (kind < 88) return this.#read();
     if (kind < 92) return { op: 'multiRead', ops: this.#some(4, () => this.#readPart()) };
     if (kind < 94) return { op: 'getEphemerals', path: this.pick(['', '/', '/a', '/b/', ' ']) };
-    if (kind < 96) return { op: 'sync', path: this.path() };
+    if (kind < 96) return { op: 'sync', path: this.validPath() };
     if (kind < 97) return { op: 'whoAmI' };
     if (kind < 98) return { op: 'auth', scheme: 'digest', data: this.pick(logins) };
     return { op: 'removeWatches', path: this.path(), type: 1 + this.#rng.below(3) };

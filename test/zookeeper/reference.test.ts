@@ -18,6 +18,8 @@
  *    `checkWatches` finds those of other connections. So one session has only persistent watches,
  *    and `checkWatches` is not sent.
  *  - Before 3.9, `create2` in a `multi` has no Stat. It is not sent there.
+ *  - ZooKeeper writes a character beyond U+FFFF as invalid UTF-8. So `sync`, which sends its path
+ *    back, has valid paths only.
  *  - The servers delete empty containers at different times. These have a test of their own.
  */
 

@@ -1,0 +1,306 @@
+/**
+ * ZooKeeper's tree in the machine: what the comparison with ZooKeeper itself cannot reach
+ * (zookeeper/reference.test.ts), such as time, late writes, snapshots and limits.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { LeaseId } from '../../src/base/lease-id.js';
+import {
+  type AclEntry,
+  type ConnectSession,
+  type CreateZnode,
+  createMode,
+  type ZnodeRequest,
+  type ZnodeWrite,
+  zkError,
+} from '../../src/machine/commands/znode-commands.js';
+import { weightOf } from '../../src/machine/formats.js';
+import { MachineRestoring } from '../../src/machine/restoring.js';
+import { type StateRow, StateRowError } from '../../src/machine/snapshot/state-rows.js';
+import { allows, permission } from '../../src/machine/znodes/acl.js';
+import { sequenceSuffix } from '../../src/machine/znodes/znode-path.js';
+import { containerMillis } from '../../src/machine/znodes/znodes.js';
+import { Bench, text } from './fixtures.js';
+
+const password = new Uint8Array(16).fill(1);
+const open: readonly AclEntry[] = [{ permissions: permission.all, scheme: 'world', id: 'anyone' }];
+const ann = { scheme: 'digest', id: 'ann:hash' };
+
+function create(path: string, more: Partial<CreateZnode> = {}): CreateZnode {
+  return { op: 'create', path, data: text(path), acl: open, mode: 0, ttlMillis: 0, ...more };
+}
+
+const remove = (path: string) => ({ op: 'delete', path, version: -1 }) as const;
+const set = (path: string) => ({ op: 'setData', path, data: text('new'), version: -1 }) as const;
+
+/** A machine with one session, and all that its listener has heard. */
+class Tree extends Bench {
+  readonly heard: string[] = [];
+  readonly book = this.machine.znodes;
+  session: LeaseId = 0;
+  attachment = 1;
+  sequence = 0;
+  #error = 0;
+
+  constructor() {
+    super();
+    this.book.listener = {
+      changed: ({ type, node }) => this.heard.push(`${type} ${node.path}`),
+      connected: ({ id }) => {
+        this.session = id;
+      },
+      written: (_, error) => {
+        this.#error = error;
+      },
+      ended: (id) => this.heard.push(`ended ${id}`),
+    };
+    this.connect();
+  }
+
+  /** @returns the error. */
+  connect(more: Partial<ConnectSession> = {}): number {
+    const asked = { password, timeoutMillis: 4000, lastZxid: 0, identities: [], ...more };
+    this.attachment += 1;
+    this.sequence = -1;
+    return this.write({ op: 'connect', ...asked });
+  }
+
+  /** @returns the error. */
+  write(request: ZnodeRequest, other: Partial<ZnodeWrite> = {}, isFull = false): number {
+    const { session, attachment } = this;
+    const sequence = other.sequence ?? ++this.sequence;
+    this.#error = 0;
+    const writes = [{ session, attachment, sequence, request, ...other }];
+    this.apply({ op: 'writeZnodes', tag: null, isFull, writes });
+    return this.#error;
+  }
+
+  /** Lets lease time begin to count, and then pass. */
+  pass(millis: number): void {
+    for (const step of [0, millis]) {
+      const leaseMillis = this.machine.leases.leaseMillis + step;
+      this.apply({ op: 'expireLeases', term: this.term, leaseMillis });
+    }
+  }
+
+  has(path: string): boolean {
+    return this.book.tree.find(path) !== undefined;
+  }
+
+  rows(): readonly StateRow[] {
+    const { rows, done } = this.machine.freeze();
+    const all = structuredClone([...{ [Symbol.iterator]: () => rows }]);
+    done();
+    return all;
+  }
+}
+
+test('a multi that fails changes nothing, and has no events', () => {
+  const tree = new Tree();
+  for (const path of ['/a', '/a/b', '/c']) tree.write(create(path));
+  const state = () => [tree.rows().filter(({ kind }) => kind !== 'znodeSession'), tree.book.zxid];
+  const [before, { now: weight }] = [state(), tree.machine.weigh()];
+  tree.write(set('/zookeeper'));
+  const changed = state();
+  assert.not.equal(changed, before, 'the comparison sees a change');
+  // Nodes that are newer than the last snapshot are changed in place, except in a multi.
+  tree.write(create('/d'));
+  tree.heard.length = 0;
+  const own = { acl: [{ permissions: 31, ...ann }], mode: createMode.ephemeral };
+  const ops = [set('/d'), remove('/a/b'), set('/a'), create('/a/b', own), remove('/c')];
+  assert.is(tree.write({ op: 'multi', ops: [...ops, remove('/x')] }), zkError.noNode);
+  assert.equal(tree.heard, []);
+  assert.equal(tree.book.tree.find('/d')?.data, text('/d'));
+  assert.equal(tree.book.tree.ephemeralsOf(tree.session), []);
+  assert.equal(tree.book.tree.childrenOf(tree.book.tree.find('/a') as never), ['b']);
+  assert.is(tree.book.tree.find('/a')?.version, 0);
+  assert.is(tree.write({ op: 'multi', ops }), zkError.none);
+  tree.write({ op: 'multi', ops: [remove('/a/b'), remove('/d'), create('/a/b'), create('/c')] });
+  tree.write({ ...set('/a'), data: text('/a') });
+  tree.write({ ...set('/zookeeper'), data: null });
+  assert.equal(tree.machine.weigh().now, weight, 'nothing of either multi is left');
+});
+
+test('a frozen tree stays as it was', () => {
+  const tree = new Tree();
+  tree.write(create('/a'));
+  const before = tree.rows();
+  tree.write(create('/b'));
+  tree.write(remove('/b'));
+  const [expected, { rows }] = [tree.rows(), tree.machine.freeze()];
+  for (const request of [set('/a'), create('/a/b'), { op: 'auth', identities: [ann] } as const]) {
+    tree.write(request);
+  }
+  assert.not.equal(expected, before);
+  assert.equal([...{ [Symbol.iterator]: () => rows }], expected);
+});
+
+test('only the newest connection of a session writes, and without gaps', () => {
+  const tree = new Tree();
+  const old = tree.attachment;
+  tree.connect();
+  assert.is(tree.write(create('/late'), { attachment: old, sequence: 1 }), zkError.sessionMoved);
+  assert.is(tree.write(create('/second'), { sequence: 2 }), zkError.sessionMoved);
+  assert.is(tree.write(create('/first')), zkError.none);
+  assert.is(tree.write(create('/again'), { sequence: 1 }), zkError.sessionMoved);
+  assert.equal(tree.heard, ['1 /first', '4 /']);
+});
+
+test('a session continues only with its password, and for a client of this cluster', () => {
+  const tree = new Tree();
+  const { session } = tree;
+  for (const wrong of [new Uint8Array(16), password.subarray(1), Uint8Array.of(...password, 0)]) {
+    assert.is(tree.connect({ password: wrong }), zkError.sessionExpired);
+  }
+  assert.is(tree.connect({ lastZxid: tree.book.zxid + 1 }), zkError.connectionLoss);
+  assert.is(tree.connect({ lastZxid: tree.book.zxid }), zkError.none);
+  assert.equal([tree.session, tree.book.zxid], [session, 1]);
+  tree.write({ op: 'close' });
+  assert.is(tree.connect(), zkError.sessionExpired);
+  assert.is(tree.book.sessions.size, 0);
+});
+
+test('identities end with their connection, and their number is limited', () => {
+  const tree = new Tree();
+  tree.write({ op: 'auth', identities: [ann] });
+  tree.write(create('/a', { acl: [{ permissions: 31, scheme: 'auth', id: '' }] }));
+  assert.is(tree.write(set('/a')), zkError.none);
+  tree.connect();
+  assert.is(tree.write(set('/a')), zkError.noAuth);
+  const errors = Array.from({ length: 33 }, (_, at) => {
+    return tree.write({ op: 'auth', identities: [{ scheme: 'digest', id: `u${at}:x` }] });
+  });
+  assert.equal(errors.slice(31), [zkError.none, zkError.authFailed]);
+});
+
+test('a session expires with its ephemeral nodes, in one zxid, and not early', () => {
+  const tree = new Tree();
+  for (const path of ['/b', '/a']) tree.write(create(path, { mode: createMode.ephemeral }));
+  tree.write(create('/c'));
+  tree.pass(3000);
+  tree.connect();
+  tree.pass(4000);
+  assert.ok(tree.has('/a'), 'a new connection renews the session');
+  const { zxid } = tree.book;
+  tree.heard.length = 0;
+  tree.pass(1);
+  assert.equal(tree.heard, ['2 /a', '4 /', '2 /b', '4 /', `ended ${tree.session}`]);
+  assert.equal([tree.book.zxid, tree.has('/c')], [zxid + 1, true]);
+  assert.is(tree.write(create('/d', { mode: createMode.ephemeral })), zkError.sessionExpired);
+});
+
+test('a container is deleted after its last child, but not while it has one', () => {
+  const tree = new Tree();
+  const container = { mode: createMode.container };
+  tree.session = 0;
+  tree.connect({ timeoutMillis: 1e6 });
+  for (const path of ['/unused', '/a', '/a/b']) tree.write(create(path, container));
+  tree.write({ op: 'multi', ops: [create('/a/b/c'), remove('/a/b/c')] });
+  tree.write(create('/a/b/d'));
+  tree.pass(containerMillis + 1);
+  tree.write(remove('/a/b/d'));
+  tree.pass(containerMillis);
+  assert.ok(tree.has('/a/b'));
+  tree.pass(1);
+  assert.equal([tree.has('/a/b'), tree.has('/a')], [false, true]);
+  tree.pass(containerMillis + 1);
+  assert.equal([tree.has('/a'), tree.has('/unused')], [false, true]);
+});
+
+test('a time to live counts from the last change, and ends only a node without children', () => {
+  const tree = new Tree();
+  tree.session = 0;
+  tree.connect({ timeoutMillis: 1e6 });
+  const timed = { mode: createMode.ttl, ttlMillis: 1000 };
+  for (const path of ['/a', '/parent', '/again']) tree.write(create(path, timed));
+  tree.write({ op: 'multi', ops: [create('/parent/child'), remove('/again'), create('/again')] });
+  tree.pass(900);
+  tree.write(set('/a'));
+  tree.pass(1000);
+  assert.ok(tree.has('/a'));
+  tree.pass(1);
+  assert.equal(['/a', '/parent', '/again'].map(tree.has, tree), [false, true, true]);
+  tree.write(remove('/parent/child'));
+  tree.pass(containerMillis + 1);
+  assert.not(tree.has('/parent'));
+});
+
+test('a full state refuses what adds to it, and still connects and deletes', () => {
+  const tree = new Tree();
+  tree.write(create('/a'));
+  const errors = [create('/b'), set('/a'), remove('/a')].map((one) => tree.write(one, {}, true));
+  assert.equal(errors, [zkError.quotaExceeded, zkError.quotaExceeded, zkError.none]);
+  const weigh = (request: ZnodeRequest, isFull: boolean): string => {
+    const writes = [{ session: 1, attachment: 1, sequence: 1, request }];
+    return weightOf({ op: 'writeZnodes', tag: null, isFull, writes }, () => false);
+  };
+  assert.is(weigh({ op: 'multi', ops: [remove('/a'), set('/a')] }, false), 'adds');
+  assert.is(weigh(set('/a'), true), 'keeps');
+  assert.is(weigh(remove('/a'), false), 'frees');
+});
+
+test('a new cluster ends all sessions, and its zxids continue far above', () => {
+  const tree = new Tree();
+  tree.write(create('/lock', { mode: createMode.ephemeral }));
+  tree.write(create('/data'));
+  tree.machine.beginAnew();
+  assert.equal([tree.has('/lock'), tree.has('/data')], [false, true]);
+  assert.is(tree.connect({ lastZxid: 1e9 }), zkError.sessionExpired);
+});
+
+test('the configuration node shows the newest configuration that was written', () => {
+  const tree = new Tree();
+  assert.ok(tree.book.isConfigOld);
+  for (const index of [5, 5, 4]) tree.write({ op: 'setConfig', index, data: text(`v${index}`) });
+  assert.equal(tree.book.tree.find('/zookeeper/config')?.data, text('v5'));
+  assert.equal([tree.heard, tree.book.isConfigOld], [['3 /zookeeper/config'], false]);
+});
+
+test('rows that contradict each other are refused', () => {
+  const tree = new Tree();
+  tree.write(create('/a'));
+  tree.write(create('/a/b', { mode: createMode.ephemeral }));
+  const rows = tree.rows();
+  const restore = (kept: readonly StateRow[]) => {
+    const restoring = new MachineRestoring(tree.machine.freeze());
+    for (const row of kept) restoring.take(row);
+    return restoring.finish();
+  };
+  assert.is(restore(rows).znodes.tree.find('/a')?.children, 1);
+  for (const [at, row] of rows.entries()) {
+    if (!row.kind.startsWith('znode') && row.kind !== 'lease') continue;
+    const refused = (error: unknown) => error instanceof StateRowError;
+    assert.throws(() => restore(rows.toSpliced(at, 1)), refused, `without row ${at}`);
+    if (row.kind === 'znodeAcl') continue;
+    assert.throws(() => restore(rows.toSpliced(at, 0, row)), refused, `row ${at} twice`);
+  }
+});
+
+test('an unused tree has no rows', () => {
+  const { rows } = new Bench().machine.freeze();
+  assert.not([...{ [Symbol.iterator]: () => rows }].some(({ kind }) => kind.startsWith('znode')));
+});
+
+test('an entry of the scheme ip allows its network', () => {
+  const cases = [
+    ['10.1.2.3', '10.1.2.3', true],
+    ['10.1.2.3', '10.1.2.4', false],
+    ['200.1.0.0/17', '200.1.127.9', true],
+    ['200.1.0.0/17', '200.1.128.9', false],
+    ['1.2.3.4/0', '200.1.1.1', true],
+    ['0.0.0.0/0', '::1', false],
+  ] as const;
+  for (const [network, host, isAllowed] of cases) {
+    const acl = [{ permissions: 1, scheme: 'ip', id: network }];
+    assert.is(allows(acl, 1, [{ scheme: 'ip', id: host }]), isAllowed, `${network} ${host}`);
+    assert.not(allows(acl, 1, [{ scheme: 'sasl', id: host }]));
+  }
+});
+
+test('a sequence that has overflowed is written as Java does', () => {
+  const suffixes = [7, 2 ** 31 - 1, -(2 ** 31), -5].map(sequenceSuffix);
+  assert.equal(suffixes, ['0000000007', '2147483647', '-2147483648', '-000000005']);
+});
+
+test.run();

@@ -1,0 +1,227 @@
+/**
+ * Mutants of ZooKeeper's tree and front end: the rules that protect data, locks and access.
+ */
+
+import type { Mutant } from './mutant.js';
+
+const znodes = 'src/machine/znodes/znodes.ts';
+const tree = 'src/machine/znodes/znode-tree.ts';
+const connection = 'src/front/zookeeper/connection.ts';
+const connections = 'src/front/zookeeper/connections.ts';
+const reads = 'src/front/zookeeper/reads.ts';
+const authentication = 'src/front/zookeeper/authentication.ts';
+
+const machine = (test: string): Mutant['killer'] => ({ file: 'machine/znodes.test.ts', test });
+const front = (test: string): Mutant['killer'] => ({ file: 'zookeeper/front.test.ts', test });
+const server = (test: string): Mutant['killer'] => ({ file: 'zookeeper/server.test.ts', test });
+
+const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'zk-failed-multi-has-events',
+    file: znodes,
+    from: 'if (error === zkError.none) this.#commit(context);',
+    to: 'this.#commit(context);',
+    killer: machine('a multi that fails'),
+    why: 'clients are told of changes that never happened',
+  },
+  {
+    name: 'zk-multi-changes-in-place',
+    file: tree,
+    from: ' && this.#transaction === null;',
+    to: ';',
+    killer: machine('a multi that fails'),
+    why: 'a part of a failed multi stays',
+  },
+  {
+    name: 'zk-frozen-node-changed',
+    file: tree,
+    from: 'this.#epoch += 1;',
+    to: '',
+    killer: machine('a frozen tree'),
+    why: 'a snapshot contains later writes, which are then applied twice',
+  },
+  {
+    name: 'zk-old-connection-writes',
+    file: znodes,
+    from: 'if (isMoved || hasGap)',
+    to: 'if (hasGap)',
+    killer: machine('only the newest connection'),
+    why: 'a write that a dead server had sent overwrites newer ones',
+  },
+  {
+    name: 'zk-write-after-gap',
+    file: znodes,
+    from: 'if (isMoved || hasGap)',
+    to: 'if (isMoved)',
+    killer: front('after a refused write'),
+    why: 'a client marks its work as complete, although a part of it is missing',
+  },
+  {
+    name: 'zk-any-session-password',
+    file: znodes,
+    from: ' && isPassword(session, password);',
+    to: ';',
+    killer: machine('only with its password'),
+    why: 'anyone can take over a session, and its locks',
+  },
+  {
+    name: 'zk-client-from-the-future',
+    file: znodes,
+    from: 'lastZxid > this.#zxid',
+    to: 'lastZxid < 0',
+    killer: machine('only with its password'),
+    why: 'a client sees data go back in time',
+  },
+  {
+    name: 'zk-identities-outlast-connection',
+    file: znodes,
+    from: 'this.#identify(session, request.identities);',
+    to: 'this.#identify(session, [...session.identities, ...request.identities]);',
+    killer: machine('identities end with their connection'),
+    why: "a session's password gives all permissions of its former connections",
+  },
+  {
+    name: 'zk-container-deleted-with-children',
+    file: znodes,
+    from: '?.children === 0) this.#remove',
+    to: ') this.#remove',
+    killer: machine('a container is deleted'),
+    why: 'the nodes of a lock lose their parent',
+  },
+  {
+    name: 'zk-deadline-outlasts-node',
+    file: znodes,
+    from: 'deadlines.delete(id);',
+    to: 'return;',
+    killer: machine('a time to live counts'),
+    why: 'a persistent node is deleted in place of an earlier one with its path',
+  },
+  {
+    name: 'zk-sessions-survive-restore',
+    file: znodes,
+    from: 'for (const id of [...this.sessions.keys()])',
+    to: 'for (const id of [])',
+    killer: machine('a new cluster ends all sessions'),
+    why: 'a client believes that it holds a lock whose node was lost',
+  },
+  {
+    name: 'zk-writes-without-acl',
+    file: 'src/machine/znodes/znode-ops.ts',
+    from: '? node : zkError.noAuth',
+    to: '? node : node',
+    killer: machine('identities end with their connection'),
+    why: 'anyone can change any node',
+  },
+];
+
+const ofFront: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'zk-read-sees-later-write',
+    file: connection,
+    from: '      this.#answerOpenReads();\n    } catch',
+    to: '      if (this.#openWrites === 0) this.#answerOpenReads();\n    } catch',
+    killer: front('each read sees just the earlier ones'),
+    why: 'replies do not belong to their requests',
+  },
+  {
+    name: 'zk-read-overtakes-write',
+    file: connection,
+    from: "request.kind !== 'write' && this.#open.length === 0",
+    to: "request.kind !== 'write'",
+    killer: front('each read sees just the earlier ones'),
+    why: 'a client does not see its own write',
+  },
+  {
+    name: 'zk-one-shot-watch-stays',
+    file: 'src/front/zookeeper/watches.ts',
+    from: 'kinds & ~(wanted & (data | children))',
+    to: 'kinds',
+    killer: front('and only once'),
+    why: 'clients get events that they did not ask for',
+  },
+  {
+    name: 'zk-events-without-acl',
+    file: 'src/front/zookeeper/watches.ts',
+    from: 'if (allows(acl.entries, permission.read, watcher.identities)) ',
+    to: '',
+    killer: front('that it may not read'),
+    why: 'a recursive watch shows the names of protected nodes (CVE-2024-23944)',
+  },
+  {
+    name: 'zk-reads-without-acl',
+    file: reads,
+    from: 'reader.identities)) return zkError.noAuth;',
+    to: 'reader.identities)) return node;',
+    killer: front('that it may not read'),
+    why: 'anyone can read any node',
+  },
+  {
+    name: 'zk-super-by-name',
+    file: authentication,
+    from: 'id === this.#deps.superDigest',
+    to: "user === this.#deps.superDigest?.split(':')[0]",
+    killer: front('that it may not read'),
+    why: 'the super user needs no password',
+  },
+  {
+    name: 'zk-sasl-any-password',
+    file: authentication,
+    from: "fields.get('response') !== responseTo('AUTHENTICATE')",
+    to: "!fields.has('response')",
+    killer: front('SASL accepts only'),
+    why: 'anyone can be any user of SASL',
+  },
+  {
+    name: 'zk-renewed-before-applied',
+    file: 'src/front/zookeeper/renewals.ts',
+    from: 'if (error !== null) return;',
+    to: '',
+    killer: front('applies no renewals'),
+    why: 'a server that is stuck serves old data for ever',
+  },
+  {
+    name: 'zk-answered-after-timeout',
+    file: connection,
+    from: "if (now >= this.aliveUntil) return this.close('its session may have expired');",
+    to: '',
+    killer: front('applies no renewals'),
+    why: 'a server that was paused tells a client that it still holds its lock',
+  },
+  {
+    name: 'zk-connections-outlast-snapshot',
+    file: connections,
+    from: 'replica.znodes !== this.book',
+    to: 'replica.znodes === null',
+    killer: front('after a snapshot is installed'),
+    why: 'watches never fire, and writes get no reply',
+  },
+  {
+    name: 'zk-memory-unlimited',
+    file: connections,
+    from: 'while (bytes > 0 && ',
+    to: 'while (bytes < 0 && bytes > 0 && ',
+    killer: front('the memory of all connections'),
+    why: 'any client can make a server run out of memory',
+  },
+  {
+    name: 'zk-closed-cluster-serves-all',
+    file: 'src/transport/clients/zookeeper-access.ts',
+    from: "if (hasSecret) return fault('secret');",
+    to: '',
+    killer: server('a server that is not open'),
+    why: 'anyone in the network can fill a cluster that has a secret',
+  },
+  {
+    name: 'zk-open-by-default',
+    file: 'src/transport/clients/client-acceptor.ts',
+    from: 'zooKeeper?.isOpen ? null',
+    to: 'zooKeeper ? null',
+    killer: server('with trusted authorities'),
+    why: 'clients need no certificate',
+  },
+];
+
+/** All of them. */
+export const zooKeeperMutants: readonly Mutant[] = [...ofMachine, ...ofFront].map((mutant) => {
+  return { ...mutant, traps: [] };
+});

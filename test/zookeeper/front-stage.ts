@@ -1,0 +1,215 @@
+/**
+ * Two servers with the real front end and the real machine, on a clock that is moved by hand. A
+ * plain list stands for the log, and sockets are in memory.
+ */
+
+import { createHash, randomBytes } from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import type { ErrorInfo } from '../../src/base/errors.js';
+import type { Log } from '../../src/base/log.js';
+import { Meters } from '../../src/base/meters.js';
+import { ZooKeeperFront } from '../../src/front/zookeeper/zookeeper-front.js';
+import type { ZooKeeperSettings } from '../../src/front/zookeeper/zookeeper-ports.js';
+import type { Command, Reply } from '../../src/machine/commands/commands.js';
+import { Machine } from '../../src/machine/machine.js';
+import { MachineRestoring } from '../../src/machine/restoring.js';
+import type { ReplicaApi } from '../../src/replica/api.js';
+import { decodeCommand } from '../../src/wire/log/command-codec.js';
+import { base } from '../machine/fixtures.js';
+import { HandClock } from '../replica/hand-clock.js';
+import { digestOf } from './random-requests.js';
+import { type Answer, type Hello, ZkClient } from './zk-client.js';
+import type { Request } from './zk-codec.js';
+
+/** One end of a connection. What is written arrives at the end of the turn. */
+export class MemorySocket extends EventEmitter {
+  other: MemorySocket = this;
+  destroyed = false;
+  isPaused = false;
+  readonly #clock: HandClock;
+  readonly #unread: Uint8Array[] = [];
+
+  constructor(clock: HandClock) {
+    super();
+    this.#clock = clock;
+  }
+
+  write(bytes: Uint8Array): boolean {
+    this.other.#unread.push(bytes);
+    this.#clock.afterTurn(() => this.other.#read());
+    return !this.other.isPaused;
+  }
+
+  setNoDelay(): void {}
+
+  pause(): void {
+    this.isPaused = true;
+  }
+
+  resume(): void {
+    this.isPaused = false;
+    this.#clock.afterTurn(() => this.#read());
+  }
+
+  destroySoon(): void {
+    this.destroy();
+  }
+
+  destroy(): void {
+    if (this.destroyed) return;
+    this.destroyed = true;
+    this.#clock.afterTurn(() => {
+      this.emit('close');
+      this.other.destroy();
+    });
+  }
+
+  #read(): void {
+    if (this.#unread.length === 0) return;
+    while (!this.isPaused && !this.destroyed && this.#unread.length > 0) {
+      this.emit('data', this.#unread.shift());
+    }
+    if (this.#unread.length === 0) this.other.emit('drain');
+  }
+}
+
+/** One server. */
+export class StageServer {
+  readonly front: ZooKeeperFront;
+  machine = new Machine(base);
+  /** While it is true, the server applies no entries. */
+  isBehind = false;
+  /** Since when it has no leader; null: it has one. Its commands then get no answer. */
+  cutOffAt: number | null = null;
+  /** The leader's answer to the next write. */
+  refusal: ErrorInfo | null = null;
+  readonly #stage: FrontStage;
+
+  constructor(stage: FrontStage, settings: Partial<ZooKeeperSettings>) {
+    const { clock, log } = stage;
+    const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 100, heldBytesMax: 2 ** 28 };
+    this.#stage = stage;
+    this.front = new ZooKeeperFront(
+      { timeoutMillisMin: 4000, timeoutMillisMax: 40_000, ...limits, ...settings },
+      {
+        ...{ clock, log, meters: stage.meters, randomBytes, describe: () => ({}) },
+        hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
+        superDigest: digestOf('root:secret'),
+        saslUsers: new Map([['chris', 'secret']]),
+      },
+    );
+    const replica: Partial<ReplicaApi> = {
+      isStateFull: false,
+      execute: (bytes, answer) => clock.afterTurn(() => this.#execute(bytes, answer)),
+      whenApplied: (index, answer) => {
+        answer(index <= this.machine.appliedIndex ? null : { code: 'BEHIND', message: 'behind' });
+      },
+      leaderless: () => {
+        if (this.cutOffAt === null) return null;
+        return { millis: clock.monotonicMillis() - this.cutOffAt, lastLeader: null };
+      },
+      status: () => ({ members: [{}], configurationIndex: 1, appliedIndex: 1 }) as never,
+    };
+    Object.defineProperty(replica, 'znodes', { get: () => this.machine.znodes });
+    this.front.serve(replica as ReplicaApi);
+  }
+
+  /** Opens a connection. @returns the client's end. */
+  dial(): MemorySocket {
+    const [near, far] = [new MemorySocket(this.#stage.clock), new MemorySocket(this.#stage.clock)];
+    [near.other, far.other] = [far, near];
+    const identities = [{ scheme: 'ip', id: '10.0.0.1' }];
+    this.front.accept(far, { remoteAddress: '10.0.0.1:1', isOnThisHost: false, identities });
+    return near;
+  }
+
+  connect(hello: Hello = {}): ZkClient {
+    const client = new ZkClient(this.dial(), hello);
+    this.#stage.clock.settle();
+    return client;
+  }
+
+  /** Applies the entries that it lacks, unless it is behind. */
+  catchUp(): void {
+    const { machine } = this;
+    while (!this.isBehind && this.cutOffAt === null) {
+      const command = this.#stage.commands[machine.appliedIndex - base.index];
+      if (command === undefined) return;
+      machine.apply({ index: machine.appliedIndex + 1, term: 1, timeMillis: 1 }, command);
+    }
+  }
+
+  /** Replaces its machine by a snapshot of the leader's. */
+  install(): void {
+    const frozen = this.#stage.leader.freeze();
+    const restoring = new MachineRestoring(frozen);
+    for (const row of { [Symbol.iterator]: () => frozen.rows }) restoring.take(row);
+    this.machine = restoring.finish();
+    this.isBehind = false;
+  }
+
+  #execute(bytes: Uint8Array, answer: Parameters<ReplicaApi['execute']>[1]): void {
+    if (this.cutOffAt !== null) return;
+    const command = decodeCommand(bytes);
+    const error = command.op === 'writeZnodes' ? this.refusal : null;
+    if (error !== null) {
+      this.refusal = null;
+      return answer({ ok: false, error });
+    }
+    const value = this.#stage.commit(command);
+    answer({ ok: true, value, entry: { index: this.#stage.leader.appliedIndex, term: 1 } });
+  }
+}
+
+/** See the head of the file. */
+export class FrontStage {
+  readonly clock = new HandClock();
+  readonly meters = new Meters(this.clock);
+  readonly commands: Command[] = [];
+  readonly leader = new Machine(base);
+  readonly warnings: string[] = [];
+  readonly log: Log = {
+    debug: () => {},
+    info: () => {},
+    warn: (_, event) => void this.warnings.push(event),
+    // Thrown in the next turn, because the front end catches errors.
+    error: (fields) => {
+      this.clock.afterTurn(() => {
+        throw new Error(JSON.stringify(fields));
+      });
+    },
+  };
+  readonly one: StageServer;
+  readonly two: StageServer;
+
+  constructor(settings: Partial<ZooKeeperSettings> = {}) {
+    this.one = new StageServer(this, settings);
+    this.two = new StageServer(this, settings);
+  }
+
+  commit(command: Command): Reply {
+    this.commands.push(command);
+    const meta = { index: this.leader.appliedIndex + 1, term: 1, timeMillis: 1 };
+    const reply = this.leader.apply(meta, command);
+    this.one.catchUp();
+    this.two.catchUp();
+    return reply;
+  }
+
+  /** Sends requests in one turn. @returns their answers; later ones are added when they come. */
+  ask(client: ZkClient, ...requests: readonly Request[]): Answer[] {
+    const answers: Answer[] = [];
+    for (const request of requests) client.send(request, (answer) => answers.push(answer));
+    this.clock.settle();
+    return answers;
+  }
+
+  /** Lets time pass, for the servers and for leases. */
+  pass(millis: number): void {
+    for (let passed = 0; passed < millis; passed += 50) {
+      this.clock.pass(50);
+      this.commit({ op: 'expireLeases', term: 1, leaseMillis: this.clock.monotonicMillis() });
+      this.clock.settle();
+    }
+  }
+}

@@ -1,0 +1,343 @@
+/**
+ * ZooKeeper's front end on a stage (front-stage.ts): the order of replies and events, the life of
+ * sessions, servers that are behind or cut off, and clients that misbehave.
+ */
+
+import { createHash } from 'node:crypto';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../src/base/rng.js';
+import { sample } from '../soak.js';
+import { FrontStage, type MemorySocket } from './front-stage.js';
+import { digestOf, RandomRequests } from './random-requests.js';
+import { type Answer, helloFrame, type ZkClient } from './zk-client.js';
+import { encodeRequest, int, type Request } from './zk-codec.js';
+
+const create = (path: string, more: Partial<Request> = {}): Request => {
+  return { op: 'create', path, ...more };
+};
+const set = (path: string, data = 'new'): Request => ({ op: 'setData', path, data });
+const get = (path: string, watch = false): Request => ({ op: 'getData', path, watch });
+const login = (data: string): Request => ({ op: 'auth', scheme: 'digest', data });
+const errorsOf = (answers: readonly Answer[]): readonly number[] => answers.map((a) => a.error);
+const annOnly = [{ perms: 31, scheme: 'digest', id: digestOf('ann:one') }];
+const socketOf = (client: ZkClient): MemorySocket => client.socket as MemorySocket;
+
+function heldBytes(stage: FrontStage): number {
+  return stage.one.front.usages().find(({ name }) => name === 'zookeeper-memory')?.used ?? -1;
+}
+
+test('the writes of a turn are one command, and each read sees just the earlier ones', () => {
+  const stage = new FrontStage();
+  const [client, other] = [stage.one.connect(), stage.one.connect()];
+  const before = stage.commands.length;
+  other.send(create('/other'), () => {});
+  const requests = [get('/a'), create('/a', { data: '1' }), get('/a'), set('/a', '2'), get('/a')];
+  const answers = stage.ask(client, ...requests);
+  assert.is(stage.commands.length, before + 1);
+  assert.equal(
+    answers.map(({ error, data }) => data ?? error),
+    [-101, 0, '1', 0, '2'],
+  );
+  const [meter] = stage.meters.methods.filter(({ name }) => name.method === 'getData');
+  assert.equal([meter?.succeeded, [...(meter?.failed ?? [])]], [2, [['noNode', 1]]]);
+});
+
+test('an event comes before the reply that shows its change, and only once', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  stage.ask(client, create('/a'), get('/a', true));
+  client.send(set('/a'), () => client.events.push('reply'));
+  stage.ask(client, set('/a'));
+  assert.equal(client.events, ['data /a', 'reply']);
+});
+
+test('a connection with all kinds of watches on a path gets one event for a change', () => {
+  const stage = new FrontStage();
+  const [client, writer] = [stage.one.connect(), stage.two.connect()];
+  stage.ask(writer, create('/a'));
+  const watches = [0, 1].map((type): Request => ({ op: 'addWatch', path: '/a', type }));
+  stage.ask(client, ...watches, get('/a', true), { op: 'addWatch', path: '/', type: 1 });
+  stage.ask(writer, set('/a'), create('/a/b'), set('/a'));
+  assert.equal(client.events, ['data /a', 'created /a/b', 'children /a', 'data /a']);
+  const check = (type: number): Request => ({ op: 'checkWatches', path: '/a', type });
+  const remove: Request = { op: 'removeWatches', path: '/a', type: 4 };
+  const answers = stage.ask(client, check(2), check(4), remove, check(4), check(5));
+  assert.equal(errorsOf(answers), [-121, 0, 0, -121, 0]);
+});
+
+test('a client learns nothing of a node that it may not read', () => {
+  const stage = new FrontStage();
+  const [client, ann] = [stage.one.connect(), stage.one.connect()];
+  stage.ask(client, { op: 'addWatch', path: '/', type: 1 });
+  stage.ask(ann, login('ann:one'), { op: 'addWatch', path: '/', type: 1 });
+  stage.ask(ann, create('/a', { acl: annOnly }), set('/a'));
+  const again: Request = { op: 'setWatches', dataWatches: ['/a'], existWatches: ['/a'] };
+  const answers = stage.ask(client, again, { op: 'exists', path: '/a' }, get('/a'));
+  assert.equal([errorsOf(answers), client.events], [[0, -102, -102], []]);
+  assert.equal(ann.events, ['created /a', 'data /a']);
+  const later = stage.ask(client, login('root:wrong'), get('/a'), login('root:secret'), get('/a'));
+  assert.equal(errorsOf(later), [0, -102, 0, 0]);
+});
+
+test('a server that is behind answers sync and connect only when it has caught up', () => {
+  const stage = new FrontStage();
+  const [writer, reader] = [stage.one.connect(), stage.two.connect()];
+  stage.two.isBehind = true;
+  const [{ zxid: lastZxid = 0 } = {}] = stage.ask(writer, create('/a'));
+  const answers = stage.ask(reader, get('/a'), { op: 'sync', path: '/' }, get('/a'));
+  const moved = stage.two.connect({ session: writer.session, lastZxid });
+  assert.equal([errorsOf(answers), moved.session, writer.isClosed], [[-101], null, true]);
+  stage.two.isBehind = false;
+  stage.pass(50);
+  assert.equal([errorsOf(answers), moved.session?.id], [[-101, 0, 0], writer.session?.id]);
+});
+
+test('reads alone keep a session alive, with about one command a second for all', () => {
+  const stage = new FrontStage();
+  const clients = [1, 2, 3].map(() => stage.two.connect({ timeoutMillis: 4000 }));
+  for (let round = 0; round < 40; round++) {
+    for (const client of clients) assert.equal(errorsOf(stage.ask(client, get('/'))), [0]);
+    stage.pass(250);
+  }
+  assert.is(stage.commands.filter(({ op }) => op === 'renewLeases').length, 10);
+});
+
+test('a client that speaks shortly before its timeout keeps its session', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect({ timeoutMillis: 4000 });
+  for (let round = 0; round < 3; round++) {
+    stage.pass(3600);
+    assert.equal(errorsOf(stage.ask(client, { op: 'ping' })), [0]);
+  }
+});
+
+test('a silent client is disconnected, and then finds that its session has expired', () => {
+  const stage = new FrontStage();
+  const [client, watcher] = [stage.one.connect({ timeoutMillis: 4000 }), stage.two.connect()];
+  stage.ask(client, create('/lock', { flags: 1 }));
+  stage.ask(watcher, get('/lock', true));
+  // Its last request renews the session a second later.
+  stage.pass(5000);
+  assert.equal([client.isClosed, watcher.events], [true, []]);
+  stage.pass(100);
+  assert.equal(watcher.events, ['deleted /lock']);
+  const again = stage.one.connect({ session: client.session, isReadOnly: null });
+  const expired = { id: 0n, password: Buffer.alloc(16), timeoutMillis: 0, isReadOnly: null };
+  assert.equal([again.session, again.isClosed], [expired, true]);
+});
+
+test('a server that applies no renewals stops answering before the session can expire', () => {
+  const stage = new FrontStage();
+  const client = stage.two.connect({ timeoutMillis: 4000 });
+  stage.two.isBehind = true;
+  for (let round = 0; round < 15; round++) {
+    stage.ask(client, { op: 'ping' });
+    stage.pass(250);
+  }
+  assert.not(client.isClosed);
+  // Between two checks of all connections.
+  stage.pass(50);
+  assert.equal(errorsOf(stage.ask(client, { op: 'ping' })), [-4]);
+});
+
+test('a session that is ended elsewhere loses its connection at once', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  stage.commit({ op: 'revokeLease', tag: null, lease: Number(client.session?.id) });
+  stage.clock.settle();
+  assert.ok(client.isClosed);
+});
+
+test('without a leader only clients that accept it are served, and only their reads', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  stage.ask(client, create('/a', { acl: annOnly }));
+  stage.one.cutOffAt = stage.clock.monotonicMillis();
+  stage.pass(750);
+  assert.not(client.isClosed, 'an election disconnects nobody');
+  stage.pass(250);
+  const refused = [
+    stage.one.connect(),
+    stage.one.connect({ isReadOnly: true, lastZxid: 99 }),
+    stage.one.connect({
+      isReadOnly: true,
+      session: { id: client.session?.id ?? 0n, password: Buffer.alloc(16) },
+    }),
+  ];
+  for (const each of [client, ...refused]) assert.ok(each.isClosed);
+  const reader = stage.one.connect({ isReadOnly: true });
+  const answers = stage.ask(reader, get('/a'), login('ann:one'), get('/a'), set('/a'));
+  assert.equal([reader.session?.isReadOnly, errorsOf(answers)], [true, [-102, 0, 0, -119]]);
+  stage.one.cutOffAt = null;
+  stage.pass(250);
+  assert.ok(reader.isClosed);
+});
+
+test('after a refused write its connection ends, and its later writes are not applied', () => {
+  const stage = new FrontStage();
+  const [client, other] = [stage.one.connect(), stage.one.connect()];
+  stage.one.refusal = { code: 'DISK_FAILED', message: 'full' };
+  // These are too large for one command.
+  const data = 'x'.repeat(100_000);
+  const answers = stage.ask(client, create('/a', { data }), create('/b', { data }));
+  stage.pass(50);
+  assert.equal(errorsOf(answers), [-4, -4]);
+  assert.equal(errorsOf(stage.ask(other, get('/a'), get('/b'), create('/c'))), [-101, -101, 0]);
+});
+
+test('after a snapshot is installed, clients reconnect and get the events that they missed', () => {
+  const stage = new FrontStage();
+  const [writer, client] = [stage.one.connect(), stage.two.connect()];
+  stage.ask(writer, create('/a'));
+  const [{ zxid = 0 } = {}] = stage.ask(client, get('/a', true));
+  stage.two.isBehind = true;
+  stage.ask(writer, set('/a'));
+  stage.two.install();
+  stage.pass(250);
+  assert.ok(client.isClosed);
+  const again = stage.two.connect({ session: client.session, lastZxid: zxid });
+  stage.ask(again, { op: 'setWatches', zxid, dataWatches: ['/a'] });
+  assert.equal(again.events, ['data /a']);
+});
+
+test('a client of another cluster is refused, and the operator is told once', () => {
+  const stage = new FrontStage();
+  for (const _ of [1, 2]) assert.is(stage.one.connect({ lastZxid: 2 ** 40 }).session, null);
+  assert.equal([stage.warnings.length, stage.leader.znodes.sessions.size], [1, 0]);
+});
+
+test('a client that does not read is not served further, and loses no reply', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  stage.ask(client, create('/a', { data: 'x'.repeat(100_000) }));
+  socketOf(client).pause();
+  const reads = Array.from({ length: 100 }, () => get('/a'));
+  const answers = stage.ask(client, create('/b'), ...reads, get('/b'));
+  assert.ok(heldBytes(stage) < 1_500_000, `${heldBytes(stage)} bytes`);
+  socketOf(client).resume();
+  stage.clock.settle();
+  assert.equal(errorsOf(answers), Array(102).fill(0));
+});
+
+test('the memory of all connections is limited, and the one that holds the most is closed', () => {
+  const stage = new FrontStage({ heldBytesMax: 1_000_000 });
+  const [modest, greedy, slow] = [stage.one.connect(), stage.one.connect(), stage.one.connect()];
+  const watch = (at: number): Request => ({ op: 'exists', path: `/${at}`, watch: true });
+  stage.ask(modest, watch(0));
+  stage.ask(greedy, ...Array.from({ length: 4000 }, (_, at) => watch(at)));
+  assert.ok(greedy.isClosed, 'watches count');
+  const path = `/${'p'.repeat(10_000)}`;
+  stage.ask(slow, { op: 'addWatch', path, type: 0 });
+  socketOf(slow).pause();
+  stage.ask(modest, create(path));
+  for (let round = 0; round < 100; round++) stage.ask(modest, set(path));
+  assert.ok(slow.isClosed, 'events count');
+  const partial = [1, 2].map(() => stage.one.connect());
+  for (const { socket } of partial) socket.write(Buffer.concat([int(1e6), Buffer.alloc(600_000)]));
+  stage.clock.settle();
+  assert.is(partial.filter(({ isClosed }) => isClosed).length, 1, 'incomplete requests count');
+  assert.not(modest.isClosed);
+  for (const client of [modest, ...partial]) client.close();
+  stage.clock.settle();
+  assert.is(heldBytes(stage), 0);
+});
+
+test('a request or a reply over its limit ends the connection, and so does a slow hello', () => {
+  const stage = new FrontStage({ connectionsMax: 4 });
+  const [long, greedy] = [stage.one.connect(), stage.one.connect()];
+  const [longHello, slowHello] = [stage.one.dial(), stage.one.dial()];
+  longHello.write(int(1000).subarray(0, 3));
+  slowHello.write(helloFrame({}).subarray(0, 20));
+  assert.is(stage.one.connect().session, null, 'one connection too many');
+  longHello.write(int(1000).subarray(3));
+  long.socket.write(int(0x10_0000));
+  stage.ask(greedy, create('/a', { data: 'x'.repeat(1_000_000) }));
+  stage.ask(greedy, { op: 'multiRead', ops: Array.from({ length: 100 }, () => get('/a')) });
+  assert.equal([long.isClosed, longHello.destroyed, greedy.isClosed], [true, true, true]);
+  assert.not(slowHello.destroyed);
+  stage.pass(10_250);
+  assert.ok(slowHello.destroyed);
+});
+
+test('requests may arrive byte by byte', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  const socket = socketOf(client);
+  const write = socket.write.bind(socket);
+  socket.write = (bytes) => bytes.every((byte) => write(Uint8Array.of(byte)));
+  const answers = stage.ask(client, create('/é', { data: 'abc' }), get('/é'));
+  assert.equal([answers[0]?.path, answers[1]?.data], ['/é', 'abc']);
+});
+
+/** The answer to a challenge. Source: RFC 2831, section 2.1.2.1. */
+function saslResponse(challenge: string, user: string, password: string, more = ''): Request {
+  const md5 = (text: string, form: 'hex' | 'binary' = 'hex'): string =>
+    createHash('md5').update(text, 'latin1').digest(form);
+  const [, nonce] = /nonce="(\w+)"/.exec(challenge) ?? [];
+  const first = md5(`${md5(`${user}:r:${password}`, 'binary')}:${nonce}:c${more && `:${more}`}`);
+  const response = md5(`${first}:${nonce}:00000001:c:auth:${md5('AUTHENTICATE:u')}`);
+  const fields = `username="${user}",realm="r",cnonce="c",nc=00000001,digest-uri="u"`;
+  return { op: 'sasl', data: `${fields},response=${response}${more && `,authzid="${more}"`}` };
+}
+
+test('SASL accepts only the right password for its own challenge, and as the own user', () => {
+  const stage = new FrontStage();
+  let accepted: Request = { op: 'ping' };
+  const attempt = (respond: (challenge: string) => Request): string => {
+    const client = stage.one.connect();
+    const response = respond(stage.ask(client, { op: 'sasl', data: '' })[0]?.data ?? '');
+    const [answer, who] = stage.ask(client, response, { op: 'whoAmI' });
+    if (answer?.error === 0) accepted = response;
+    return `${answer?.error} ${who?.identities ?? who?.error}`;
+  };
+  const refused = '-115 -4';
+  const cases: readonly (readonly [(challenge: string) => Request, string])[] = [
+    [(asked) => saslResponse(asked, 'chris', 'secret'), '0 ip:10.0.0.1,sasl:chris'],
+    [() => accepted, refused],
+    [(asked) => saslResponse(asked, 'chris', 'wrong'), refused],
+    [(asked) => saslResponse(asked, 'nobody', 'undefined'), refused],
+    [(asked) => saslResponse(asked, 'chris', 'secret', 'root'), refused],
+    [(asked) => saslResponse(asked, 'chris', 'secret', 'chris'), '0 ip:10.0.0.1,sasl:chris'],
+  ];
+  for (const [at, [respond, outcome]] of cases.entries()) {
+    assert.is(attempt(respond), outcome, `case ${at}`);
+  }
+});
+
+test('damaged requests cause no error in the server, and leave no memory behind', () => {
+  const stage = new FrontStage();
+  const rng = new Rng(7);
+  const random = new RandomRequests(rng);
+  const others: readonly Request[] = [
+    { op: 'sasl', data: 'username="a\\"",response=' },
+    { op: 'setWatches2', dataWatches: ['/a'], recursive: ['/', '/b'] },
+    { op: 'addWatch', path: '/a', type: 1 },
+    { op: 'createTtl', path: '/t', flags: 5, ttl: 100 },
+    { op: 'closeSession' },
+  ];
+  const damaged = (frame: Buffer): Buffer => {
+    for (let left = rng.below(3); left > 0; left--) {
+      // Mostly the length stays right, so that the record is read.
+      const from = rng.below(20) === 0 ? 0 : 4;
+      frame[from + rng.below(frame.length - from)] = random.pick([0, 1, 127, 255, rng.below(256)]);
+    }
+    return frame;
+  };
+  for (let round = 0; round < sample(400, 20_000); round++) {
+    const socket = stage.one.dial();
+    const hello = helloFrame({ timeoutMillis: 1 });
+    socket.write(round % 10 === 0 ? damaged(hello).fill(0, 0, 1) : hello);
+    for (let xid = 1; xid < 15; xid++) {
+      const request = rng.below(8) === 0 ? random.pick(others) : random.next();
+      socket.write(damaged(encodeRequest(xid, request)));
+    }
+    stage.clock.settle();
+    socket.destroy();
+    stage.pass(50);
+  }
+  assert.equal([stage.one.front.clients, heldBytes(stage)], [0, 0]);
+  assert.ok(stage.leader.znodes.tree.size > 10, 'many requests were still valid');
+});
+
+test.run();

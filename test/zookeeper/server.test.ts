@@ -1,0 +1,179 @@
+/**
+ * ZooKeeper's protocol on real servers: ports, TLS, who is served, monitoring, and a change of
+ * leader.
+ */
+
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
+import { promisify } from 'node:util';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import { usersOf } from '../../src/server/zookeeper-settings.js';
+import { protocolOf } from '../../src/transport/clients/new-connection.js';
+import { javaName, zooKeeperFault } from '../../src/transport/clients/zookeeper-access.js';
+import { portOf } from '../../src/wire/bytes/addresses.js';
+import { freePort } from '../process/free-port.js';
+import { withFolder } from '../server/with-folder.js';
+import { askWord, helloFrame, ZkClient } from './zk-client.js';
+
+const python = '/usr/bin/python3';
+const hasKazoo = spawnSync(python, ['-c', 'import kazoo, puresasl']).status === 0;
+if (!hasKazoo) console.warn('skipped: kazoo is not installed (make zookeeper-deps)');
+
+function start(folder: string, options: ServerOptions = {}) {
+  const data = join(folder, options.id ?? 'data');
+  return createServer({ listen: '127.0.0.1:0', data, mdns: false, ...options });
+}
+
+/** Makes an authority, and certificates of a server and a client. @returns the server's settings */
+function certify(folder: string): ServerOptions {
+  const subjects = { ca: '/CN=ca', server: '/CN=server', client: '/C=DE/O=A, B/CN=client' };
+  for (const [name, subject] of Object.entries(subjects)) {
+    const key = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ${name}.key`;
+    const signed = name === 'ca' ? '' : ' -CA ca.crt -CAkey ca.key';
+    const words = `${key} -out ${name}.crt -addext subjectAltName=IP:127.0.0.1${signed}`;
+    execFileSync('openssl', [...words.split(' '), '-subj', subject], { cwd: folder, stdio: 'pipe' });
+  }
+  const [certFile, keyFile] = [join(folder, 'server.crt'), join(folder, 'server.key')];
+  return { certFile, keyFile, trustedCaFile: join(folder, 'ca.crt') };
+}
+
+test('with trusted authorities only their clients are served, on both ports', () =>
+  withFolder(async (folder) => {
+    const further = `127.0.0.1:${await freePort()}`;
+    await using server = await start(folder, { ...certify(folder), zookeeperListen: [further] });
+    const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map((name) =>
+      readFileSync(join(folder, name)),
+    );
+    for (const address of [server.addresses[0] ?? '', further]) {
+      const to = { host: '127.0.0.1', port: portOf(address), ca };
+      assert.is((await ZkClient.connect(address)).session, null);
+      assert.is(await askWord(address, 'ruok'), '');
+      assert.is((await ZkClient.connect(connectTls(to))).session, null);
+      const client = await ZkClient.connect(connectTls({ ...to, cert, key }));
+      const { identities } = await client.call({ op: 'whoAmI' });
+      assert.equal(identities, ['ip:127.0.0.1', 'x509:CN=client,O=A\\, B,C=DE']);
+      client.close();
+    }
+  }));
+
+(hasKazoo ? test : test.skip)('kazoo takes a lock, and logs in by SASL and by TLS', () =>
+  withFolder(async (folder) => {
+    const zookeeperJaasFile = join(folder, 'jaas.conf');
+    writeFileSync(zookeeperJaasFile, 'Server { Module required user_ann="a\\"b"; };');
+    const options = { ...certify(folder), zookeeperOpen: true, zookeeperJaasFile };
+    await using server = await start(folder, options);
+    const words = ['test/zookeeper/clients.py', server.addresses[0] ?? '', folder];
+    const { stdout } = await promisify(execFile)(python, words, { timeout: 60_000 });
+    assert.equal(stdout.trim().split('\n'), [
+      '(3, 8, 4)',
+      "[('sasl', 'ann')]",
+      'refused',
+      "[('x509', 'CN=client,O=A\\\\, B,C=DE')]",
+      'refused',
+      'True',
+    ]);
+  }),
+);
+
+test('three servers report their roles, and clients of two do not notice that the leader stops', () =>
+  withFolder(async (folder) => {
+    const peers: string[] = [];
+    while (peers.length < 3) peers.push(`127.0.0.1:${await freePort()}`);
+    const servers = await Promise.all(
+      peers.map((listen, at) => start(folder, { id: `s${at}`, listen, peers, expect: 3 })),
+    );
+    try {
+      const clients = await Promise.all(peers.map((address) => ZkClient.connect(address)));
+      const at = servers.findIndex((server) => server.status().self.role === 'leader');
+      const [writer, watcher] = clients.toSpliced(at, 1) as [ZkClient, ZkClient];
+      await checkMonitoring(peers[at] ?? '', watcher);
+      await writer.call({ op: 'create', path: '/a', flags: 1 });
+      await watcher.call({ op: 'sync', path: '/' });
+      await watcher.call({ op: 'addWatch', path: '/a', type: 0 });
+      let isStopped = false;
+      const stopped = servers[at]?.stop().then(() => {
+        isStopped = true;
+      });
+      let version = 0;
+      do assert.is((await writer.call({ op: 'setData', path: '/a', version: version++ })).error, 0);
+      while (!isStopped || version < 20);
+      await stopped;
+      await watcher.call({ op: 'sync', path: '/' });
+      assert.equal(watcher.events, Array(version).fill('data /a'));
+    } finally {
+      await Promise.all(servers.map((server) => server.stop()));
+    }
+  }));
+
+async function checkMonitoring(leader: string, client: ZkClient): Promise<void> {
+  const config = { op: 'getData', path: '/zookeeper/config' } as const;
+  const { onEvent } = client;
+  const changed = new Promise((resolve) => {
+    client.onEvent = resolve;
+  });
+  if ((await client.call({ ...config, watch: true })).data === '') await changed;
+  client.onEvent = onEvent;
+  const members = /^(?:server\.\d=127\.0\.0\.1:\d+:0:participant\n){3}version=[\da-f]+$/;
+  const { data } = await client.call(config);
+  assert.match(data ?? '', members, `${data}`);
+  const mntr = await askWord(leader, 'mntr\n');
+  assert.match(mntr, /^(?:zk_\w+\t[^\t\n]+\n)+$/);
+  assert.match(mntr, /^zk_server_state\tleader$[^]*^zk_synced_followers\t2$/m);
+  assert.match(await askWord(leader, 'conf'), /^(?:[\w.]+=.*\n|membership: \n)+$/);
+  assert.match(await askWord(leader, 'cons'), /^ \/127\.0\.0\.1:\d+\[1\]\(queued=0,.*to=30000/);
+  assert.match(await askWord(leader, 'dump'), 'Sessions with Ephemerals (0)');
+  assert.match(await askWord(leader, 'srst'), 'not in the whitelist');
+  const page = await fetch(`http://${leader}/commands/mntr`, { headers: { connection: 'close' } });
+  const { command, error, znode_count } = (await page.json()) as Record<string, unknown>;
+  assert.equal([command, error, znode_count], ['monitor', null, 4]);
+}
+
+test('a server that is not open serves other machines only with the proof that it can check', () => {
+  const [own, trusting] = [
+    { cert: '', key: '' },
+    { cert: '', key: '', ca: '' },
+  ];
+  const served = (certificates: typeof own | null, hasSecret: boolean): string => {
+    const clients = {
+      here: { isOnThisHost: true, usesTls: false },
+      plain: { isOnThisHost: false, usesTls: false },
+      tls: { isOnThisHost: false, usesTls: true },
+    };
+    const all = Object.entries(clients);
+    const kept = all.filter(([, client]) => !zooKeeperFault(client, certificates, hasSecret));
+    return kept.map(([name]) => name).join(' ');
+  };
+  assert.equal(
+    [served(null, false), served(own, false), served(null, true), served(own, true)],
+    ['here plain tls', 'here tls', 'here', 'here'],
+  );
+  assert.equal([served(trusting, false), served(trusting, true)], ['tls', 'tls']);
+});
+
+test('the first bytes show the protocol, for old and new clients', () => {
+  const session = { id: 0n, password: Buffer.alloc(0) };
+  for (const hello of [{}, { isReadOnly: null }, { session }]) {
+    assert.is(protocolOf(helloFrame(hello)), 'zookeeper');
+    assert.is(protocolOf(helloFrame(hello).subarray(0, 4)), null);
+  }
+  const found = ['sta', 'stat', 'stop'].map((text) => protocolOf(Buffer.from(text)));
+  assert.equal(found, [null, 'zookeeper', 'libp2p']);
+});
+
+test('a JAAS file has its users in the section Server, and not in comments', () => {
+  const jaas = `Client { M required user_a="1"; };
+    Server { M required // user_b="2"
+      user_c="x//y" /* user_d="4" */ user_e = plain; };
+    QuorumServer { M required user_f="6"; };`;
+  assert.equal(Object.fromEntries(usersOf(jaas)), { c: 'x//y', e: 'plain' });
+});
+
+test('an email address in a subject is written as Java does', () => {
+  assert.is(javaName('CN=a\nemailAddress=b@c'), '1.2.840.113549.1.9.1=#1603624063,CN=a');
+});
+
+test.run();
