@@ -221,7 +221,55 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
 ];
 
+const worlds = { file: 'sim/zookeeper-worlds.test.ts', test: 'get what they are promised' };
+
+/** One for each property that the simulator checks. */
+const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'zk-sim-reply-before-event',
+    file: connections,
+    from: 'this.watches.trigger(event);',
+    to: 'this.deps.clock.afterTurn(() => this.watches.trigger(event));',
+    killer: worlds,
+    why: 'a client sees a change that its cache has not heard of',
+  },
+  {
+    name: 'zk-sim-answered-while-cut-off',
+    file: connection,
+    from: 'else this.host.renewals.heard(this, now);',
+    to: 'else renewed(this, now, this.timeoutMillis), this.host.renewals.heard(this, now);',
+    killer: worlds,
+    why: 'two clients hold one lock',
+  },
+  {
+    name: 'zk-sim-reads-do-not-renew',
+    file: connection,
+    from: 'if (count === 1) this.#heard(now);\n      const isLight = this.#request(now);',
+    to:
+      'const [ping, isLight] = [this.#in.remaining === 8, this.#request(now)];\n' +
+      'if (ping || this.#openWrites > 0) this.#heard(now);',
+    killer: { ...worlds, test: 'expires only if its client is silent' },
+    why: 'a client that only reads sends no pings, and loses its session',
+  },
+  {
+    name: 'zk-sim-writes-without-attachment',
+    file: znodes,
+    from: 'if (isMoved || hasGap)',
+    to: 'if (!isMoved && hasGap)',
+    killer: worlds,
+    why: 'a write of an old connection is applied after newer ones',
+  },
+  {
+    name: 'zk-sim-missed-event-lost',
+    file: reads,
+    from: 'node[field] > request.zxid ? type : null',
+    to: 'node[field] > request.zxid + 1 ? type : null',
+    killer: worlds,
+    why: 'a client that changes servers waits for ever for a lock that is free',
+  },
+];
+
 /** All of them. */
-export const zooKeeperMutants: readonly Mutant[] = [...ofMachine, ...ofFront].map((mutant) => {
-  return { ...mutant, traps: [] };
-});
+export const zooKeeperMutants: readonly Mutant[] = [ofMachine, ofFront, ofSimulator]
+  .flat()
+  .map((mutant) => ({ ...mutant, traps: [] }));

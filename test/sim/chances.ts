@@ -38,6 +38,7 @@ export interface Chances {
   readonly disks: Rng;
   readonly queues: Rng;
   readonly etcd: Rng;
+  readonly zookeeper: Rng;
 }
 
 /** The streams for the run of a world. */
@@ -66,6 +67,7 @@ export function chancesOf(seed: number): Chances {
     disks: stream(seed, 39),
     queues: stream(seed, 41),
     etcd: stream(seed, 43),
+    zookeeper: stream(seed, 45),
   };
 }
 
@@ -92,5 +94,6 @@ export function drawsOf(seed: number): SwarmDraws {
     disks: stream(seed, 38),
     queues: stream(seed, 40),
     etcd: stream(seed, 42),
+    zookeeper: stream(seed, 44),
   };
 }

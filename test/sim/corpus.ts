@@ -29,6 +29,7 @@ import {
   upgradesClass,
   usersClass,
   watchesClass,
+  zooKeeperClass,
 } from './swarm.js';
 
 /** Seeds that run without the kinds in `without`. */
@@ -59,6 +60,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'jobs', classes: [jobsClass] },
   { word: 'etcd', classes: [etcdClass] },
   { word: 'users', classes: [usersClass] },
+  { word: 'zookeeper', classes: [zooKeeperClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

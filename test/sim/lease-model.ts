@@ -81,11 +81,23 @@ export class LeaseModel {
 
   /** Grants the lease of a key with a time to live. */
   grantForKey(index: Index, ttlMillis: number): number {
+    const id = this.grantUnused(index, ttlMillis);
+    this.#ofKeys.add(id);
+    return id;
+  }
+
+  /** Grants a lease as a part of another command. */
+  grantUnused(index: Index, ttlMillis: number): number {
     const id = this.#freeId(index);
     this.leases.set(id, { ttlMillis, endMillis: null });
-    this.#ofKeys.add(id);
     this.alive = [...this.alive, id];
     return id;
+  }
+
+  /** Renews a lease as a part of another command. */
+  renew(id: LeaseId): void {
+    (this.leases.get(id) as ModelLease).endMillis = null;
+    this.alive = [...this.alive, id];
   }
 
   /** Ends each such lease that has no key any more. */

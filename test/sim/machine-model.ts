@@ -29,6 +29,7 @@ import type {
   LeaseCommand,
   RevokeLease,
 } from '../../src/machine/commands/lease-commands.js';
+import type { WriteZnodes } from '../../src/machine/commands/znode-commands.js';
 import { firstVersion } from '../../src/machine/versions.js';
 import type { Index } from '../../src/raft/types.js';
 import { KeyModel, type ModelChange } from '../machine/key-model.js';
@@ -43,6 +44,7 @@ import {
   StreamModel,
 } from './stream-model.js';
 import { WriteModel, type WriteResult, writeResult } from './write-model.js';
+import { ZnodeModel } from './znode-model.js';
 
 /** One state of a key. It lasts from `from` until the next state. */
 export interface KeyState {
@@ -79,6 +81,7 @@ type OnceCommand =
   | RevokeLease
   | GroupCommand
   | ChangeAuth
+  | WriteZnodes
   | WriteOnce;
 
 /** A reply as a string. Equal replies have equal strings. Error messages are ignored. */
@@ -121,6 +124,8 @@ export function replyWord(reply: Reply): string {
       return `leasesExpired ${reply.leases} ${reply.leaseMillis} ${reply.index} ${reply.term}`;
     case 'delivered':
       return `delivered ${reply.seqs} ${reply.deliveries} ${reply.index} ${reply.term}`;
+    case 'znodesWritten':
+      return `znodesWritten ${reply.zxid} ${reply.index} ${reply.term}`;
     case 'refused':
       return `refused ${reply.error.code} ${reply.index} ${reply.error.expected ?? ''}`;
     default:
@@ -153,6 +158,7 @@ export class MachineModel {
   readonly leases = new LeaseModel();
   readonly store = new KeyModel(this.leases.leases);
   readonly groups = new GroupModel(this.leases.leases, this.streams);
+  readonly znodes = new ZnodeModel(this.leases);
   /** For each entry that repeated an idempotency key, the entry whose reply it got. */
   readonly repeats = new Map<Index, Index>();
   /** The last entry that used up an idempotency key. */
@@ -234,7 +240,6 @@ export class MachineModel {
     if (command.op === 'renewLeases' || command.op === 'expireLeases') {
       return this.#lease(index, term, command);
     }
-    if (command.op === 'writeZnodes') throw new Error('the model has no znodes');
     if (command.op === 'setAlarm' || command.op === 'setListings') {
       throw new Error(`no world sends ${command.op}`);
     }
@@ -307,6 +312,10 @@ export class MachineModel {
     if (command.op === 'putEach') {
       return command.puts.map((put) => this.#write(index, term, put)).join('; ');
     }
+    if (command.op === 'writeZnodes') {
+      for (const write of command.writes) this.znodes.apply(index, write);
+      return `znodesWritten ${this.znodes.zxid} ${index} ${term}`;
+    }
     if (command.op === 'writeOnce') return this.#writeOnce(index, term, command);
     if (command.op === 'changeStream') return this.#changeStream(index, term, command);
     if (command.op === 'compactKeys') {
@@ -343,6 +352,7 @@ export class MachineModel {
   }
 
   #deleteKeysOf(index: Index, lease: LeaseId): number {
+    this.znodes.release(lease);
     return this.#noted(index, () => this.store.deleteKeysOf(lease));
   }
 

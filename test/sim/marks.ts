@@ -104,6 +104,10 @@ export const markNames = [
   'etcd watch resumed',
   'etcd watch overtaken by a compaction',
   'etcd lock passed on',
+  'zookeeper session ended',
+  'zookeeper session lost',
+  'zookeeper event found after a move',
+  'zookeeper write of an old connection',
   'puts shared an entry',
   'etcd watch lost its permission',
 ] as const;

@@ -50,7 +50,7 @@ export interface Announcer extends Party {
 const datagramsLostEvery = 5;
 
 /** A protocol for clients besides the native one (sim-fronts.ts). */
-export type Protocol = 'etcd';
+export type Protocol = 'etcd' | 'zookeeper';
 
 /** Whether a connection is between servers, or between a client and a server. */
 export type Purpose = 'peer' | 'client' | Protocol;

@@ -9,10 +9,12 @@
 import { createHash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Log } from '../../src/base/log.js';
+import { Meters } from '../../src/base/meters.js';
 import { Rng } from '../../src/base/rng.js';
 import type { Front } from '../../src/front/base/front.js';
 import { etcdApi } from '../../src/front/etcd/etcd-api.js';
 import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
+import { ZooKeeperFront } from '../../src/front/zookeeper/zookeeper-front.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
@@ -37,7 +39,10 @@ interface Hosted {
   readonly accept: (socket: Socket, user: string | undefined) => void;
 }
 
-const fronts: Readonly<Record<Protocol, (deps: FrontDeps) => Hosted>> = { etcd: etcdFront };
+const fronts: Readonly<Record<Protocol, (deps: FrontDeps) => Hosted>> = {
+  etcd: etcdFront,
+  zookeeper: zooKeeperFront,
+};
 
 /** These front ends of one run of a server. */
 export class SimFronts {
@@ -97,4 +102,20 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     accept: (socket, certifiedName) =>
       front.accept(socket, { isOnThisHost: false, usesTls: false, certifiedName }),
   };
+}
+
+function zooKeeperFront({ process: clock, log }: FrontDeps): Hosted {
+  const rng = new Rng(clock.number);
+  const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 1000, heldBytesMax: 2 ** 24 };
+  const front = new ZooKeeperFront(
+    { timeoutMillisMin: 1000, timeoutMillisMax: 40_000, ...limits },
+    {
+      ...{ clock, log, meters: new Meters(clock), superDigest: null, saslUsers: null },
+      hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
+      randomBytes: (length) => Uint8Array.from({ length }, () => rng.below(256)),
+      describe: () => ({}),
+    },
+  );
+  const client = { remoteAddress: 'a client', isOnThisHost: false, identities: [] };
+  return { front, accept: (socket) => front.accept(socket, client) };
 }

@@ -9,7 +9,8 @@
  * (1/2), wrong clocks (1/2). Also for 1/3 each: failing links, longer links, members that leave,
  * stay down for long or lose their disks, clients that can reach another cluster, a restore at the
  * end. Servers that send their run in handshakes, and overlapping network faults, are always on
- * unless turned off. A quarter of the worlds have a job queue, and a quarter serve etcd's API.
+ * unless turned off. A quarter of the worlds each have a job queue, clients of etcd, and clients of
+ * ZooKeeper.
  */
 
 import type { Rng } from '../../src/base/rng.js';
@@ -120,6 +121,9 @@ export const etcdClass = 'etcd';
 /** Not a fault: in half of the worlds with etcd, a user loses its access (etcd-user-work.ts). */
 export const usersClass = 'users';
 
+/** Not a fault: servers serve ZooKeeper's protocol, and clients use it (zookeeper-work.ts). */
+export const zooKeeperClass = 'zookeeper';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -145,6 +149,7 @@ export const faultClasses = [
   jobsClass,
   etcdClass,
   usersClass,
+  zooKeeperClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -235,6 +240,7 @@ export interface SwarmDraws {
   readonly disks: Rng;
   readonly queues: Rng;
   readonly etcd: Rng;
+  readonly zookeeper: Rng;
 }
 
 /** Draws the blind kinds, and in two of three worlds directed ones. */
@@ -290,6 +296,7 @@ export function drawSwarm(
   isOn(lostDiskClass, draws.disks, 3);
   isOn(jobsClass, draws.queues, 4);
   if (isOn(etcdClass, draws.etcd, 4)) isOn(usersClass, draws.etcd, 2);
+  isOn(zooKeeperClass, draws.zookeeper, 4);
   const servers = isTogether ? bootstrapped.servers : (given.servers ?? drawn);
   // With compaction, a changed state that is not detected yet could spread in a snapshot.
   const isCompacted = !areCompared && !given.without.has(compactionClass);

@@ -39,6 +39,7 @@ import { newerVersion, Upgrades, upgradableVersions } from './upgrades.js';
 import { Violation } from './violation.js';
 import { VoteChecker } from './vote-checker.js';
 import { SimClient } from './workload.js';
+import { ZooKeeperWork } from './zookeeper-work.js';
 
 /** Client hosts are numbered from here on, after those of the largest cluster. */
 const clientHostFirst = 58;
@@ -103,6 +104,7 @@ export class World {
   readonly hosts: SimHost[] = [];
   readonly clients: SimClient[] = [];
   readonly etcd = new EtcdWork(this);
+  readonly zooKeeper = new ZooKeeperWork(this);
   /** Clients that died and were replaced. */
   readonly #departed: SimClient[] = [];
   writtenAfterMillis = 0;
@@ -153,6 +155,7 @@ export class World {
         new LostDisks(this, nemesis),
         queue,
         this.etcd,
+        this.zooKeeper,
       ];
       for (const trouble of troubles) trouble.start();
       this.runTo(seconds * 1000);

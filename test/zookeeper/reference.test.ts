@@ -12,6 +12,7 @@
  *  - ZooKeeper keeps children, identities and the ephemeral nodes of a session in hash tables. So
  *    lists of names, ACLs, and the events at the end of a session are sorted.
  *  - ZooKeeper answers `auth` before earlier requests. So no request is open while one is sent.
+ *  - While a `setAcl` is open, ZooKeeper checks later writes against the old ACL. It ends a burst.
  *  - Debian's ZooKeeper 3.8.0 checks no ACL for `exists` and `setWatches`. So only a session that
  *    no ACL restricts sends these.
  *  - Before 3.9, a watch replaces a persistent one of its connection on the same path, and
@@ -178,6 +179,7 @@ async function step(pair: Pair, random: RandomRequests, rng: Rng): Promise<void>
     return void (await pair.send(watcher, [{ op: 'addWatch', path, type }]));
   }
   const drawn = Array.from({ length: 1 + rng.below(6) }, () => random.next());
+  drawn.splice(drawn.findIndex(({ op }) => op === 'setAcl') + 1 || drawn.length);
   const burst = drawn.filter(({ op }) => op !== 'exists' || at === root);
   const login = burst.find(({ op }) => op === 'auth');
   for (const { path } of await pair.send(at, login === undefined ? burst : [login])) {

@@ -10,6 +10,7 @@ import { connect as connectTls } from 'node:tls';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import { usersOf } from '../../src/server/zookeeper-settings.js';
 import { protocolOf } from '../../src/transport/clients/new-connection.js';
@@ -35,7 +36,10 @@ function certify(folder: string): ServerOptions {
     const key = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ${name}.key`;
     const signed = name === 'ca' ? '' : ' -CA ca.crt -CAkey ca.key';
     const words = `${key} -out ${name}.crt -addext subjectAltName=IP:127.0.0.1${signed}`;
-    execFileSync('openssl', [...words.split(' '), '-subj', subject], { cwd: folder, stdio: 'pipe' });
+    execFileSync('openssl', [...words.split(' '), '-subj', subject], {
+      cwd: folder,
+      stdio: 'pipe',
+    });
   }
   const [certFile, keyFile] = [join(folder, 'server.crt'), join(folder, 'server.key')];
   return { certFile, keyFile, trustedCaFile: join(folder, 'ca.crt') };
@@ -87,6 +91,11 @@ test('three servers report their roles, and clients of two do not notice that th
       peers.map((listen, at) => start(folder, { id: `s${at}`, listen, peers, expect: 3 })),
     );
     try {
+      for (const server of servers) {
+        // The library waits until the server has a leader.
+        await using native = await connect({ server });
+        await native.put('ready', 'yes');
+      }
       const clients = await Promise.all(peers.map((address) => ZkClient.connect(address)));
       const at = servers.findIndex((server) => server.status().self.role === 'leader');
       const [writer, watcher] = clients.toSpliced(at, 1) as [ZkClient, ZkClient];
@@ -122,7 +131,7 @@ async function checkMonitoring(leader: string, client: ZkClient): Promise<void> 
   assert.match(data ?? '', members, `${data}`);
   const mntr = await askWord(leader, 'mntr\n');
   assert.match(mntr, /^(?:zk_\w+\t[^\t\n]+\n)+$/);
-  assert.match(mntr, /^zk_server_state\tleader$[^]*^zk_synced_followers\t2$/m);
+  assert.match(mntr, /^zk_server_state\tleader$.*^zk_synced_followers\t2$/ms);
   assert.match(await askWord(leader, 'conf'), /^(?:[\w.]+=.*\n|membership: \n)+$/);
   assert.match(await askWord(leader, 'cons'), /^ \/127\.0\.0\.1:\d+\[1\]\(queued=0,.*to=30000/);
   assert.match(await askWord(leader, 'dump'), 'Sessions with Ephemerals (0)');
