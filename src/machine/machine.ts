@@ -108,8 +108,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly streams: Streams = new Streams(this);
   readonly groups: Groups = new Groups(this);
   readonly idempotency: Idempotency = new Idempotency(this);
-  readonly auth: Auth = new Auth(this.leases);
   readonly znodes: Znodes = new Znodes(this);
+  readonly auth: Auth = new Auth(this.leases, this.znodes.sessions);
   readonly timed: readonly Timed[] = [this.groups, this.idempotency, this.znodes];
   readonly version = new VersionActive();
   timeMillis = 0;

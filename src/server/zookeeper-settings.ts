@@ -12,6 +12,7 @@ import { ZooKeeperFront } from '../front/zookeeper/zookeeper-front.js';
 import type { ZooKeeperDeps } from '../front/zookeeper/zookeeper-ports.js';
 import { portOf } from '../wire/bytes/addresses.js';
 import type { ServerConfig } from './config.js';
+import { openFiles } from './process/open-files.js';
 
 /** The shares of the sockets and of the heap that ZooKeeper's clients may use. The rest is for
  * other servers, other clients and the state. */
@@ -43,12 +44,19 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
     superDigest: config.zookeeperSuperDigest,
     describe: (word) => {
       if (word === 'conf') return { clientPort, dataDir, dataLogDir: dataDir };
-      if (word === 'mntr') return { uptime: Math.round(process.uptime() * 1000) };
+      if (word === 'mntr') return processFigures();
       const { platform, arch, version } = process;
       const system = { 'os.name': platform, 'os.arch': arch, 'node.version': version };
       return { 'host.name': hostname(), ...system };
     },
   });
+}
+
+function processFigures(): Readonly<Record<string, number>> {
+  const uptime = Math.round(process.uptime() * 1000);
+  const files = openFiles();
+  if (files === null) return { uptime };
+  return { uptime, open_file_descriptor_count: files.open, max_file_descriptor_count: files.most };
 }
 
 /** Reads the users of SASL; null: there is no file. @throws QuorateError if it cannot be used */

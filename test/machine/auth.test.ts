@@ -188,4 +188,18 @@ test('a snapshot has the users of its moment, and the callers of sessions', () =
   }
 });
 
+test('only root ends a session of ZooKeeper', () => {
+  const users = new Users().enable();
+  const asked = { password: new Uint8Array(16), timeoutMillis: 4000, lastZxid: 0, identities: [] };
+  const request = { op: 'connect', ...asked } as const;
+  const writes = [{ session: 0, attachment: 1, sequence: 0, request }];
+  users.apply({ op: 'writeZnodes', tag: null, isFull: false, writes });
+  const { sessions } = users.machine.znodes;
+  const [lease = 0] = sessions.keys();
+  users.session(users.ann)({ op: 'revokeLease', lease });
+  assert.is(sessions.size, 1);
+  users.session({ name: 'root', passwordIndex: 0 })({ op: 'revokeLease', lease });
+  assert.is(sessions.size, 0);
+});
+
 test.run();

@@ -105,6 +105,14 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
     why: 'a client believes that it holds a lock whose node was lost',
   },
   {
+    name: 'zk-any-user-ends-sessions',
+    file: 'src/machine/auth/auth.ts',
+    from: 'has(wanted.lease)) return false;',
+    to: 'has(wanted.lease)) return true;',
+    killer: { file: 'machine/auth.test.ts', test: 'only root ends a session' },
+    why: 'a user without any permission releases the locks of all clients of ZooKeeper',
+  },
+  {
     name: 'zk-writes-without-acl',
     file: 'src/machine/znodes/znode-ops.ts',
     from: '? node : zkError.noAuth',

@@ -54,6 +54,9 @@ const connectMillisMax = 10_000;
 /** The longest first frame, bytes. It has 45 with a password of the usual length. */
 const connectBytesMax = 256;
 
+/** Estimated bytes of an open request in V8, without its frame. */
+const requestCost = 300;
+
 /** No more requests are read while this many are open, or this many bytes of them. */
 const openMax = 2048;
 const openBytesMax = 2 * 1024 * 1024;
@@ -358,7 +361,7 @@ export class Connection implements Reader, Renewed {
 
   /** Handles the current frame. @returns false if that may have taken long. */
   #request(cameAt: number): boolean {
-    const bytes = this.#in.remaining;
+    const bytes = requestCost + this.#in.remaining;
     const [xid, code] = [this.#in.int(), this.#in.int()];
     if (code === opCode.ping) {
       const pingXid = -2;

@@ -9,7 +9,7 @@
 import type { Identity } from '../../machine/commands/znode-commands.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
 import { type EventType, eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
-import { parentOf } from '../../machine/znodes/znode-path.js';
+import { parentOf, pathCharsMax } from '../../machine/znodes/znode-path.js';
 import { JuteWriter } from './jute.js';
 
 /** The kinds of watches, as bits. A connection may have all of them on one path. */
@@ -72,6 +72,8 @@ export class Watches {
   }
 
   add(watcher: Watcher, path: string, kinds: number): void {
+    // No node can have this path.
+    if (path.length > pathCharsMax) return;
     this.#set(watcher, path, this.kindsOf(watcher, path) | kinds);
   }
 

@@ -24,6 +24,7 @@ import { isWithin, type KeySpan, spanOf } from '../keys/key-span.js';
 import type { LeaseBook } from '../leases/leases.js';
 import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { ZnodeBook } from '../znodes/znodes.js';
 import { AuthDraft, copyOf } from './auth-draft.js';
 
 const noLogin: ErrorInfo = {
@@ -51,12 +52,14 @@ const noRights: Rights = { read: [], write: [] };
 /** See the head of the file. */
 export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
   readonly #leases: LeaseBook;
+  readonly #zooKeeperSessions: ZnodeBook['sessions'];
   #state = new AuthDraft();
   /** Those of the users who were checked since the last change. */
   readonly #rights = new Map<User, Rights>();
 
-  constructor(leases: LeaseBook) {
+  constructor(leases: LeaseBook, zooKeeperSessions: ZnodeBook['sessions']) {
     this.#leases = leases;
+    this.#zooKeeperSessions = zooKeeperSessions;
   }
 
   get state(): AuthState {
@@ -96,6 +99,8 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
       const span = spanWith(spans, from);
       return span !== null && (span.end === null || (end !== null && end <= span.end));
     }
+    // Its end would delete znodes, for which roles give no permission.
+    if (wanted.lease !== 'all' && this.#zooKeeperSessions.has(wanted.lease)) return false;
     const leases = wanted.lease === 'all' ? this.#leases.list(0, leasesMax) : [wanted.lease];
     for (const lease of leases) {
       for (const key of this.#leases.state(lease)?.keys ?? []) {

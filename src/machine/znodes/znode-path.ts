@@ -2,8 +2,9 @@
  * The paths of znodes. Source: PathUtils.java of Apache ZooKeeper.
  */
 
-/** The longest path, UTF-16 units. ZooKeeper only limits the size of the request. */
-export const pathCharsMax = 65_536;
+/** The longest path, UTF-16 units. ZooKeeper only limits the size of the request. V8 hashes a
+ * string of more than 16,383 by its length alone, so such paths would make every lookup slow. */
+export const pathCharsMax = 16_000;
 
 /** The node that lists the members. */
 export const configPath = '/zookeeper/config';

@@ -3,7 +3,7 @@
  * connections. The rest is reserved for the log, snapshots, and connections to other servers.
  */
 
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import type { Log } from '../../base/log.js';
 
 /** Files for the server itself. A busy cluster of five needs 24 for Node and the listener, 16
@@ -22,6 +22,15 @@ export function socketsMax(log: Log): number {
     log.warn({ files, sockets, wanted }, event);
   }
   return sockets;
+}
+
+/** The open files of this process, and their limit; null: this system does not list them. */
+export function openFiles(): { readonly open: number; readonly most: number } | null {
+  try {
+    return { open: readdirSync('/proc/self/fd').length, most: openFilesMax() };
+  } catch {
+    return null;
+  }
 }
 
 /** Node has already raised its own limit to the maximum. */
