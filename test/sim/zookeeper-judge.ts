@@ -2,7 +2,7 @@
  * Checks all that one ZooKeeper session receives, on all its connections, against the model.
  *
  *  - Its zxids never go back, on any server. Each read shows exactly the state of its zxid.
- *  - Each write has the result of its one place in the log. A read after `sync` has all earlier ones.
+ *  - Each write has the result of its one place in the log. `sync` has all earlier writes.
  *  - Each watch fires once, for a real change, and before any reply that shows this change.
  *  - Nothing is answered that was asked after the session had expired.
  */

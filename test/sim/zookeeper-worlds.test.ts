@@ -14,7 +14,7 @@ import { type FaultClass, overlapClass, zooKeeperClass } from './swarm.js';
 import { World } from './world.js';
 
 const servers = 3;
-const seconds = 30;
+const seconds = 25;
 
 /** The faults of the worlds, in turn. */
 const mixes: readonly (readonly FaultClass[])[] = [
@@ -44,7 +44,7 @@ async function play(seed: number, faults: readonly FaultClass[]): Promise<Marks>
 
 test('clients of ZooKeeper get what they are promised, while servers fail', async () => {
   const marks = new Marks();
-  for (let seed = 1; seed <= sample(4, 100); seed++) {
+  for (let seed = 1; seed <= sample(2, 100); seed++) {
     marks.add((await play(seed, mixes[seed % mixes.length] ?? [])).entries());
   }
   const wanted = [

@@ -83,7 +83,7 @@ test('with trusted authorities only their clients are served, on both ports', ()
   }),
 );
 
-test('three servers report their roles, and clients of two do not notice that the leader stops', () =>
+test('servers report their roles, and clients of followers do not notice a new leader', () =>
   withFolder(async (folder) => {
     const peers: string[] = [];
     while (peers.length < 3) peers.push(`127.0.0.1:${await freePort()}`);
@@ -141,7 +141,7 @@ async function checkMonitoring(leader: string, client: ZkClient): Promise<void> 
   assert.equal([command, error, znode_count], ['monitor', null, 4]);
 }
 
-test('a server that is not open serves other machines only with the proof that it can check', () => {
+test('a server that is not open asks other machines for the proof that it can check', () => {
   const [own, trusting] = [
     { cert: '', key: '' },
     { cert: '', key: '', ca: '' },
