@@ -22,6 +22,8 @@ import { addDev } from './server/dev.js';
 import { addDoctor } from './server/doctor.js';
 import { addEtcd } from './server/etcd.js';
 import { addStart } from './server/start.js';
+import { addCert } from './users/cert.js';
+import { addUsers } from './users/user-options.js';
 
 /** The parser for all commands. */
 export function buildProgram(ending: Ending): Command {
@@ -56,6 +58,8 @@ function addCommands(program: Command, ending: Ending, stream: string): void {
   addCluster(program);
   addPolicy(program);
   addSecret(program);
+  addUsers(program);
+  addCert(program);
   addFolders(program);
   addSnapshot(program);
 }

@@ -5,12 +5,12 @@
  * calls/caller.ts.
  */
 
-import { OperatorCalls } from './calls/operator-calls.js';
+import { AuthCalls } from './calls/auth-calls.js';
 
 /** A client of one cluster. Every method may reject with a `QuorateError`, which has a code.
  * NO_LEADER: nothing was done, because no server served in time. TIMEOUT: the time limit has
  * passed, and the outcome of a write is unknown. SESSION_EXPIRED: it will stay unknown. */
-export class Client extends OperatorCalls {
+export class Client extends AuthCalls {
   /** Address of the server in use. */
   get address(): string {
     return this.core.link.address;

@@ -1,7 +1,7 @@
 /**
- * Builds a machine from the leases and the changes of keys of another store, such as etcd. Every
- * version keeps its numbers. The oldest history is compacted while the changes arrive, so the
- * memory that this takes is that of the result.
+ * Builds a machine from the users, the leases and the changes of keys of another store, such as
+ * etcd. Every version keeps its numbers. The oldest history is compacted while the changes arrive,
+ * so the memory that this takes is that of the result.
  *
  * Invariant: whatever it is given, the result can be frozen and restored, or it throws
  * StateRowError.
@@ -14,7 +14,7 @@ import { byteText } from './commands/byte-text.js';
 import type { KeyValue } from './commands/key-commands.js';
 import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
-import { StateRowError } from './snapshot/state-rows.js';
+import { type AuthRow, StateRowError } from './snapshot/state-rows.js';
 import type { Weight } from './state-part.js';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
@@ -36,6 +36,12 @@ export class MachineImporting {
   /** The memory of the keys so far. */
   get weight(): Weight {
     return this.#parts.keys.weight;
+  }
+
+  /** Adds all users and roles. */
+  auth(rows: Iterable<AuthRow>): void {
+    for (const row of rows) this.#parts.auth.restore(row);
+    this.#parts.auth.restored();
   }
 
   /** Adds a lease, with its full duration. */

@@ -164,7 +164,7 @@ export interface ReplicaDetails {
 /** What front ends may read of the applied state at once. */
 export type StateView = Pick<
   Machine,
-  'revision' | 'keyChanges' | 'freezeKeys' | 'leases' | 'alarms' | 'listings' | 'policy'
+  'revision' | 'keyChanges' | 'freezeKeys' | 'leases' | 'alarms' | 'listings' | 'policy' | 'auth'
 >;
 
 /** The replica as front ends see it. */

@@ -78,6 +78,9 @@ export interface ServerConfig {
   /** PEM file with the authorities for clients of gRPC and JSON. Each client then needs a
    * certificate of one of them. @default null: clients need none */
   readonly trustedCaFile: string | null;
+  /** Use certificates of the cluster's own authority, in place of these three files. It needs a
+   * secret. @default false */
+  readonly tls: boolean;
   /** The common name in a client's certificate is its user. @default true */
   readonly certUsers: boolean;
   /** Time after which a token that is not used expires. @default 300,000 */
@@ -257,6 +260,7 @@ const settings: readonly Setting[] = [
   { name: 'certFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'trustedCaFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'tls', fallback: false, read: yesOrNo },
   { name: 'certUsers', fallback: true, read: yesOrNo },
   { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
   { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },
@@ -403,6 +407,7 @@ function crossFaults(config: ServerConfig): string[] {
   if ((certFile ?? keyFile ?? trustedCaFile) !== null && (certFile === null || keyFile === null)) {
     faults.push('TLS needs both cert-file and key-file');
   }
+  if (config.tls && certFile !== null) faults.push('use either tls or cert-file');
   if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
     faults.push('zookeeper-timeout-max is below zookeeper-timeout-min');
   }

@@ -36,6 +36,7 @@ const renamed: Readonly<Record<string, string>> = {
   'heartbeat-interval': 'heartbeatInterval',
   'snapshot-count': 'snapshotEntries',
   'quota-backend-bytes': 'stateBytesMax',
+  'bcrypt-cost': 'bcryptCost',
   'auto-compaction-mode': 'autoCompactionMode',
 };
 
@@ -80,8 +81,9 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
   for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
   Object.assign(flags, peerFlags(given, id, start.hasSecret));
   Object.assign(flags, otherFlags(given, flags['heartbeatInterval'] !== undefined));
-  Object.assign(flags, clientFlags(given, flags, start.hasSecret));
   const warnings: string[] = [];
+  Object.assign(flags, clientFlags(given, flags, start.hasSecret, warnings));
+  Object.assign(flags, tokenFlags(given, warnings));
   for (const [name, [own, most]] of Object.entries(limits)) {
     const value = given.take(name);
     flags[own] = Number(value) > most ? most : value;
@@ -122,13 +124,17 @@ function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConf
   };
 }
 
-function clientFlags(given: EtcdSettings, flags: RawConfig, hasSecret: boolean): RawConfig {
+function clientFlags(
+  given: EtcdSettings,
+  flags: RawConfig,
+  hasSecret: boolean,
+  warnings: string[],
+): RawConfig {
   const named = [...given.urls('listen-client-urls'), ...given.urls('listen-client-http-urls')];
   const listen = named.length > 0 ? named : [new URL('http://localhost:2379')];
   const [hasCert, hasCa] = ['certFile', 'trustedCaFile'].map((name) => flags[name] !== undefined);
-  if (given.take('client-cert-auth') !== undefined && !hasCa) {
-    throw wrong('client-cert-auth needs trusted-ca-file');
-  }
+  const namesAreUsers = given.take('client-cert-auth') !== undefined;
+  if (namesAreUsers && !hasCa) throw wrong('client-cert-auth needs trusted-ca-file');
   for (const { protocol, origin, hostname } of listen) {
     const isLocal = isLoopbackHost(hostname.replace(/^\[|\]$/g, ''));
     if (protocol === 'https:' && !hasCert) throw wrong(`${origin} needs cert-file and key-file`);
@@ -136,7 +142,7 @@ function clientFlags(given: EtcdSettings, flags: RawConfig, hasSecret: boolean):
       throw wrong(`${origin}: with these certificates, clients must use TLS: write https`);
     }
     if (hasSecret && !hasCa && !isLocal) {
-      throw wrong(`${origin}: in a cluster with a secret, other machines need trusted-ca-file`);
+      warnings.push(`${origin} serves other machines only while authentication is on`);
     }
   }
   const advertised = given.urls('advertise-client-urls');
@@ -146,9 +152,19 @@ function clientFlags(given: EtcdSettings, flags: RawConfig, hasSecret: boolean):
   );
   return {
     etcdListen: addressesOf(listen),
+    certUsers: hasCa ? namesAreUsers : undefined,
     advertiseClientUrls: urlsOf(advertised),
     allowHost: names.join(',') || undefined,
   };
+}
+
+function tokenFlags(given: EtcdSettings, warnings: string[]): RawConfig {
+  const [type, ...options] = given.take('auth-token')?.split(',') ?? [];
+  const seconds = given.take('auth-token-ttl');
+  if (type !== 'jwt') return { tokenTtl: seconds && Number(seconds) * 1000 };
+  warnings.push('auth-token: the cluster signs tokens with its own key, and accepts no others');
+  const ttl = options.find((option) => option.startsWith('ttl='))?.slice('ttl='.length);
+  return { tokenTtl: ttl && millisOf(ttl) };
 }
 
 function otherFlags(given: EtcdSettings, hasHeartbeat: boolean): RawConfig {

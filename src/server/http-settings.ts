@@ -2,15 +2,16 @@
  * Turns the settings for gRPC and JSON into what the transport and the front ends need.
  */
 
-import { createHash, randomInt, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { createSecureContext } from 'node:tls';
+import { createHash, randomInt } from 'node:crypto';
 import { QuorateError } from '../base/errors.js';
+import type { Log } from '../base/log.js';
 import { etcdApi } from '../front/etcd/etcd-api.js';
 import type { Api, Backend } from '../front/grpc/api.js';
 import { quorateApi } from '../front/quorate/quorate-api.js';
+import { nodeClock } from '../transport/api/node-clock.js';
 import type { Certificates } from '../transport/clients/http-access.js';
 import { hostOf } from '../wire/bytes/addresses.js';
+import { readCertificates } from './auth/certificate-files.js';
 import type { ServerConfig } from './config.js';
 import { etcdStorage } from './migration/etcd-storage.js';
 
@@ -40,30 +41,15 @@ export function hostNamesOf(config: ServerConfig): readonly string[] {
   return all.map((name) => name.toLowerCase());
 }
 
-/** Reads the certificates; null: there are none. @throws QuorateError if they cannot be used */
-export function readCertificates(config: ServerConfig): Certificates | null {
-  const { certFile, keyFile, trustedCaFile } = config;
-  if (certFile === null || keyFile === null) return null;
-  const cert = checked('cert-file', () => readCertificate(certFile));
-  const key = checked('key-file', () => readFileSync(keyFile, 'utf8'));
-  checked('key-file is not the key of cert-file', () => createSecureContext({ cert, key }));
-  if (trustedCaFile === null) return { cert, key };
-  const ca = checked('trusted-ca-file', () => readCertificate(trustedCaFile));
-  return { cert, key, ca, namesAreUsers: config.certUsers };
-}
-
-/** Node would take an empty list of authorities as its own list of public ones. */
-function readCertificate(path: string): string {
-  const text = readFileSync(path, 'utf8');
-  if (!text.includes('CERTIFICATE-----')) throw new Error(`${path} has no PEM certificate`);
-  new X509Certificate(text);
-  return text;
-}
-
-function checked<T>(what: string, get: () => T): T {
-  try {
-    return get();
-  } catch (error) {
-    throw new QuorateError('BAD_REQUEST', `${what}: ${(error as Error).message}`);
+/** The certificates of a server; null: it has none. @throws QuorateError if they cannot be used */
+export async function certificatesOf(config: ServerConfig, log: Log): Promise<Certificates | null> {
+  const { tls, secret, certUsers: namesAreUsers } = config;
+  if (!tls) return readCertificates(config, log);
+  if (secret === null) {
+    const todo = 'create one with quorate secret new FILE, and give it with --secret-file';
+    throw new QuorateError('BAD_REQUEST', `tls needs a secret: ${todo}`);
   }
+  // Loaded only here, because the encoding of certificates is large.
+  const { ownCertificates } = await import('./auth/own-certificates.js');
+  return ownCertificates({ secret, hostNames: hostNamesOf(config), namesAreUsers }, nodeClock);
 }

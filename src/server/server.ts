@@ -39,7 +39,7 @@ import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
 import { markRanTwice } from './folder/ran-twice.js';
 import { repairFolder, seedsOf } from './folder/repair.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
-import { apisOf, hostNamesOf, readCertificates } from './http-settings.js';
+import { apisOf, certificatesOf, hostNamesOf } from './http-settings.js';
 import { LocalDialer } from './local-dialer.js';
 import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
@@ -111,7 +111,7 @@ export async function startServer(
   config: ServerConfig,
   surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
-  const certificates = readCertificates(config);
+  const certificates = await certificatesOf(config, surroundings.log);
   const saslUsers = readSaslUsers(config);
   const meters = new Meters(nodeClock);
   const folder = await openDataFolder(

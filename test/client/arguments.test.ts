@@ -54,7 +54,15 @@ function errorOf(call: Call, given: readonly unknown[]): unknown {
 test('every method of a client is described, its arguments in their order', () => {
   const { prototype } = Client;
   const internal = ['ask', 'write', 'begin', 'closeConsumers', 'copyLease', 'skipRevisions'];
-  const others = ['constructor', 'address', 'clusterId', 'close', ...internal];
+  const others = [
+    'constructor',
+    'address',
+    'clusterId',
+    'close',
+    'auth',
+    'changeAuth',
+    ...internal,
+  ];
   const methods: string[] = [];
   for (
     let each: object = prototype;

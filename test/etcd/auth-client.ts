@@ -16,6 +16,11 @@ export const methods = {
   'KV/Put': [messages.PutRequest, messages.PutResponse],
   'KV/DeleteRange': [messages.DeleteRangeRequest, messages.DeleteRangeResponse],
   'KV/Txn': [messages.TxnRequest, messages.TxnResponse],
+  'KV/Compact': [messages.CompactionRequest, HeaderOnly],
+  // Their answers differ from cluster to cluster, and are not read.
+  'Cluster/MemberList': [Empty, Empty],
+  'Maintenance/Status': [Empty, Empty],
+  'Maintenance/Alarm': [messages.AlarmRequest, Empty],
   'Watch/Watch': [messages.WatchRequest, messages.WatchResponse],
   'Lease/LeaseGrant': [messages.LeaseGrantRequest, messages.LeaseGrantResponse],
   'Lease/LeaseRevoke': [messages.LeaseRequest, HeaderOnly],

@@ -193,6 +193,29 @@ test('a token ends with its password, its user, or when authentication is turned
     }
   }));
 
+test('a server that joins later accepts the same token, and enforces changes at once', () =>
+  withServer({}, (root, address) =>
+    withFolder(async (data) => {
+      await root.enable('ann');
+      using first = await new AuthClient(address).logIn('ann');
+      const options = { id: 'second', listen: '127.0.0.1:0', data, mdns: false, peers: [address] };
+      await using server = await createServer(options);
+      // It answers a read when it has joined.
+      await using own = await connect({ server, timeoutMillis: 60_000 });
+      await own.get('a');
+      using ann = new AuthClient(server.addresses[0] as string);
+      ann.token = first.token;
+      const key = { key: bytes('ann/a') };
+      for (let round = 0; round < 10; round++) {
+        const method = round % 2 === 0 ? 'KV/Put' : 'KV/Range';
+        assert.is(await ann.outcome(method, key), 'ok');
+        await root.must('Auth/UserRevokeRole', { name: 'ann', role: 'ann' });
+        assert.is(await ann.outcome(method, key), 'permission denied');
+        await root.must('Auth/UserGrantRole', { user: 'ann', role: 'ann' });
+      }
+    }),
+  ));
+
 test('without a secret, the library only gets the status, and the log warns', async () => {
   const warnings: string[] = [];
   const log = { ...silentLog, warn: (_: object, line: string) => warnings.push(line) };

@@ -76,7 +76,7 @@ testWithEtcd('keys, history and leases are those of etcd, and revisions only ris
   }),
 );
 
-testWithEtcd('users, and keys or values beyond the limits, are refused', () =>
+testWithEtcd('keys or values beyond the limits are refused', () =>
   withEtcd(async ({ folder, etcd, theirs }) => {
     const data = `${folder}/quorate`;
     const restore = async (words = {}): Promise<string> => {
@@ -94,11 +94,9 @@ testWithEtcd('users, and keys or values beyond the limits, are refused', () =>
     assert.match(await restore(), /^the value of key "large" has 4194305 bytes/);
     await theirs.put('large', '');
     await theirs.compact(await theirs.revision());
-    await etcd.ctl('user', 'add', 'ann', '--no-password');
-    assert.match(await restore(), /has users \(1\), and authentication is off.*--without-users/);
-    assert.match(await restore({ withoutUsers: true, replaces: [] }), /omit --replace/);
+    assert.match(await restore({ replaces: [] }), /omit --replace/);
     assert.not.ok(fs.existsSync(data));
-    assert.is(await restore({ withoutUsers: true }), '');
+    assert.is(await restore(), '');
     const tight = importEtcd(`${folder}/db`, quiet, { heap: 100, total: 1e9 });
     assert.match(await refusal(tight), /do not fit into Node's heap/);
   }),

@@ -59,6 +59,7 @@ test('nothing said gives the defaults', () => {
     certFile: null,
     keyFile: null,
     trustedCaFile: null,
+    tls: false,
     certUsers: true,
     tokenTtl: 300_000,
     bcryptCost: 10,

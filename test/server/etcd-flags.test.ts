@@ -44,7 +44,7 @@ test('a static pod is translated, and the rest is named', () => {
   assert.equal(translated(pod, { hasSecret: true, environment }), {
     flags: {
       ...{ id: 'cp1', data: '/nowhere', mdns: false, open: false, expect: 3 },
-      ...{ certFile: 's.crt', keyFile: 's.key', trustedCaFile: 'ca.crt' },
+      ...{ certFile: 's.crt', keyFile: 's.key', trustedCaFile: 'ca.crt', certUsers: true },
       ...{ listen: '10.0.0.1:2380', advertise: '10.0.0.1:2380', allowHost: 'cp1.example' },
       peers: '10.0.0.2:2380,[fd00::3]:2380',
       etcdListen: '127.0.0.1:2379,10.0.0.1:2379',
@@ -67,6 +67,15 @@ test('a member of an existing cluster joins, and creates none', () => {
   const line = '--name b --initial-cluster a=http://a:1,b=http://b:1';
   const { flags } = translated(`${line} --initial-cluster-state existing`);
   assert.equal([flags.peers, flags.expect], ['a:1', undefined]);
+});
+
+test('the flags for users keep their meaning', () => {
+  const tls = '--cert-file c --key-file k --listen-client-urls https://10.0.0.1:2379';
+  const { flags } = translated(`${tls} --trusted-ca-file ca --auth-token-ttl 60 --bcrypt-cost 12`);
+  assert.equal([flags.certUsers, flags.tokenTtl, flags.bcryptCost], [false, 60_000, '12']);
+  const jwt = translated(`${tls} --auth-token jwt,priv-key=k,ttl=10m`, { hasSecret: true });
+  assert.is(jwt.flags.tokenTtl, 600_000);
+  assert.match(jwt.warnings.join(), /only while authentication is on.*with its own key/);
 });
 
 test('a file replaces the flags', () => {

@@ -2,36 +2,31 @@
  * gRPC and JSON with TLS, on the one port and on a further one: who is served, and who is not.
  */
 
-import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getTls } from 'node:https';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
 import { credentials } from '@grpc/grpc-js';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
-import { accessFault } from '../../src/transport/clients/http-access.js';
+import { accessFault, clientPathOf } from '../../src/transport/clients/http-access.js';
 import { GrpcClient } from '../front/grpc-client.js';
 import { freePort } from '../process/free-port.js';
+import { certify } from './certificates.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-tls-'));
 const path = (name: string): string => join(folder, name);
 const pem = (name: string): Buffer => readFileSync(path(name));
 
-/** Makes NAME.crt and NAME.key. @param signer @default it signs itself */
-function certify(name: string, signer?: string): void {
-  const words = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name}`;
-  const files = ` -keyout ${name}.key -out ${name}.crt -addext subjectAltName=DNS:localhost`;
-  const signed = signer === undefined ? '' : ` -CA ${signer}.crt -CAkey ${signer}.key`;
-  execFileSync('openssl', (words + files + signed).split(' '), { cwd: folder, stdio: 'pipe' });
-}
-
 test.before(() => {
-  for (const name of ['ca', 'stranger']) certify(name);
-  for (const name of ['server', 'client']) certify(name, 'ca');
+  for (const name of ['ca', 'stranger']) certify(folder, name);
+  for (const name of ['server', 'client']) certify(folder, name, 'ca');
 });
 test.after(() => rmSync(folder, { recursive: true }));
 
@@ -86,6 +81,32 @@ test('with trusted authorities, only their clients are served, on both ports', a
   );
 });
 
+test('new files count without a restart, once they fit together', async () => {
+  const use = (name: string, file: string): void => writeFileSync(path(name), pem(file));
+  certify(folder, 'renewed', 'ca');
+  for (const type of ['crt', 'key']) use(`own.${type}`, `server.${type}`);
+  use('trusted.crt', 'ca.crt');
+  const files = { certFile: path('own.crt'), keyFile: path('own.key') };
+  await using server = await start({ ...files, trustedCaFile: path('trusted.crt') });
+  const port = Number(server.addresses[0]?.split(':')[1]);
+  const shownName = async (): Promise<unknown> => {
+    const own = { cert: pem('client.crt'), key: pem('client.key'), ca: pem('ca.crt') };
+    const socket = connectTls({ host: '127.0.0.1', port, servername: 'localhost', ...own });
+    await once(socket, 'secureConnect');
+    const { subject } = socket.getPeerCertificate();
+    socket.destroy();
+    return subject.CN;
+  };
+  use('own.crt', 'renewed.crt');
+  assert.is(await shownName(), 'server');
+  use('own.key', 'renewed.key');
+  assert.is(await shownName(), 'renewed');
+  writeFileSync(path('trusted.crt'), '');
+  assert.equal(await served(port), ['client']);
+  use('trusted.crt', 'stranger.crt');
+  assert.equal(await served(port), ['stranger']);
+});
+
 test('without them, this machine is served in every way', async () => {
   await using server = await start({});
   const port = server.addresses[0]?.split(':')[1] ?? '';
@@ -108,6 +129,19 @@ test('other machines need TLS if the server has it, and a proof if it has a secr
       accessFault({ isOnThisHost: false, usesTls }, { certificates, hasSecret, hasUsers }) === null;
     assert.equal([false, true].map(isServed), wanted);
   }
+});
+
+test('a client that has proved nothing to a server with a secret must log in', () => {
+  const needsLogin = (remoteAddress: string, hasSecret: boolean): boolean => {
+    const socket = { remoteAddress, localAddress: '192.0.2.1' } as Socket;
+    return clientPathOf(socket, { certificates: null, hasSecret, hasUsers: true }).needsLogin;
+  };
+  const all = [
+    needsLogin('192.0.2.2', true),
+    needsLogin('192.0.2.2', false),
+    needsLogin('::1', true),
+  ];
+  assert.equal(all, [true, false, false]);
 });
 
 test('wrong files and unprotected ports stop the start', async () => {

@@ -11,6 +11,7 @@ import type {
   Consistency,
 } from '../../src/wire/client/client-messages.js';
 import { error, reply } from './arbitraries.js';
+import { authAnswer, authQuestion } from './auth-arbitraries.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
 import { groupAnswer, groupQuestion } from './group-arbitraries.js';
 import { keyAnswer, keyQuestion } from './key-arbitraries.js';
@@ -66,6 +67,7 @@ export const request: fc.Arbitrary<ClientRequest> = fc.oneof(
   fc.record({ type: fc.constant('readKeys' as const), id, op: keyQuestion, consistency }),
   leaseQuestion,
   groupQuestion,
+  authQuestion,
   fc.record({
     type: fc.constant('backup' as const),
     id,
@@ -176,6 +178,7 @@ export const clientReply: fc.Arbitrary<ClientReply> = fc.oneof(
   }),
   leaseAnswer,
   groupAnswer,
+  authAnswer,
   watchAnswer,
   fc.record({ type: fc.constant('tail' as const), id, state: streamState }),
   fc.record({

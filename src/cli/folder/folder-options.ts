@@ -84,7 +84,6 @@ export function addSnapshot(program: Command): void {
       'ids of other lost clusters whose clients switch to this one',
       readList,
     )
-    .option('--without-users', 'accept that the users and roles of etcd are lost')
     .addHelpText(
       'after',
       examples('snapshot restore monday.backup', 'snapshot restore monday.backup --replace'),
@@ -114,6 +113,5 @@ interface RestoreFlags {
   readonly id?: string;
   readonly cluster?: string;
   readonly replace?: true;
-  readonly withoutUsers?: true;
   readonly replaceAlso?: readonly string[];
 }

@@ -99,11 +99,15 @@ export async function restoreSnapshot(
       `${printable(data)} contains ${summaryText(from)}`,
       `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
       clientsText(restored),
+      ...(restored.hasAuthentication ? [authenticationText] : []),
       `start it:   ${printable(start)}`,
       'then start the other servers with empty data folders and --peers set to this one',
     ].join('\n'),
   );
 }
+
+const authenticationText =
+  'authentication is on: start the servers with --secret-file, or the command quorate has no access';
 
 function clientsText({ from, revision, replaces }: RestoredCluster): string {
   if ('format' in from)

@@ -15,7 +15,7 @@ import type { ServerSession } from './server-session.js';
 const pauseMillis = 100;
 
 /** A linearizable read of this is only a barrier. */
-const nothing = { op: 'txn', compares: [], success: [], failure: [] } as const;
+export const noKeys = { op: 'txn', compares: [], success: [], failure: [] } as const;
 
 /** See the head of the file. */
 export class LocalState {
@@ -58,7 +58,7 @@ export class LocalState {
 
   /** Answers null once this server has applied everything that is committed now. */
   catchUp(answer: (error: ErrorInfo | null) => void): void {
-    this.#replica.readKeys(nothing, 'linearizable', (outcome) => {
+    this.#replica.readKeys(noKeys, 'linearizable', (outcome) => {
       this.#hasCaughtUp ||= outcome.ok;
       answer(outcome.ok ? null : outcome.error);
     });

@@ -11,6 +11,7 @@
 import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RequestMeter } from '../../base/meters.js';
+import { type AuthState, authReport } from '../../machine/commands/auth-commands.js';
 import type { StreamState } from '../../machine/commands/commands.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
@@ -38,6 +39,7 @@ import type {
 } from '../../wire/client/client-messages.js';
 import type { ClientLimit } from '../base/client-limit.js';
 import { type FollowRequest, Follows } from '../base/follows.js';
+import { noKeys } from '../base/local-state.js';
 import { Alike } from './alike.js';
 import { commandFault } from './command-fault.js';
 import { type NativeAccess, nativeDenial } from './native-access.js';
@@ -291,6 +293,7 @@ export class NativeConnection {
       case 'tail':
       case 'streams':
       case 'groups':
+      case 'auth':
       case 'readKeys':
       case 'lease':
       case 'leases':
@@ -396,6 +399,11 @@ export class NativeConnection {
           groups: all,
         }));
         return replica.groups(request.stream, consistency, groups);
+      }
+      case 'auth': {
+        const report = () => authReport(replica.auth?.state as AuthState);
+        const users = answer<KeysRead>(() => ({ type: 'auth', id, report: report() }));
+        return replica.readKeys(noKeys, consistency, users);
       }
       case 'readKeys': {
         const keys = answer<KeysRead>((read) => ({ type: 'keysRead', id, ...read }));

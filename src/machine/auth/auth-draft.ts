@@ -12,6 +12,7 @@ import {
   type AuthChange,
   type AuthFault,
   type AuthState,
+  isValidRange,
   type Permission,
   root,
   type User,
@@ -145,13 +146,11 @@ export class AuthDraft implements AuthState {
   }
 
   #grant({ role, permission }: Change<'grantPermission'>): AuthFault | null {
-    const { key, end } = permission;
-    const isEmpty = end !== null && end.length > 0 && compareBytes(key, end) >= 0;
-    if (key.length === 0 || isEmpty) return 'invalidRange';
+    if (!isValidRange(permission)) return 'invalidRange';
     const all = this.roles.get(role);
     if (all === undefined) return 'roleNotFound';
     // As in etcd, only the first permission that begins at this key can be replaced.
-    const first = all.find((each) => compareBytes(each.key, key) === 0);
+    const first = all.find((each) => compareBytes(each.key, permission.key) === 0);
     const own = copyOf(permission);
     const changed =
       first !== undefined && isSameRange(first, own)

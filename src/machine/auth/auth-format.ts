@@ -5,9 +5,13 @@
 
 import {
   bytes,
+  type Format,
+  flag,
+  list,
   optional,
   record,
   text,
+  u32,
   u64,
   union,
   type Variants,
@@ -17,6 +21,7 @@ import { type CommandFormats, place, type RowFormats, sessionTag } from '../comm
 import {
   type AuthChange,
   type AuthReply,
+  type AuthReport,
   authFaults,
   authNameBytesMax,
   type Caller,
@@ -34,6 +39,18 @@ const permission = { access: word(['read', 'write', 'readWrite'] as const), ...r
 
 /** Who makes a request. */
 export const caller = record<Caller>({ name, passwordIndex: u64 });
+
+/** The size of a frame limits these lists. */
+function all<T>(of: Format<T>): Format<readonly T[]> {
+  return list(u32, of, 0xffff_ffff, 'entries');
+}
+
+/** Users and roles for an operator. */
+export const authReportFormat = record<AuthReport>({
+  isEnabled: flag,
+  users: all(record({ name, hasPassword: flag, roles: all(name) })),
+  roles: all(record({ name, permissions: all(record(permission)) })),
+});
 
 const changes: Variants<AuthChange, 'kind'> = {
   enable: { code: 1, body: record({ tokenKey }) },

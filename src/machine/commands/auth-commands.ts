@@ -7,6 +7,7 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Index, Term } from '../../raft/types.js';
+import { compareBytes } from './byte-order.js';
 import type { KeyRange } from './key-commands.js';
 import type { SessionTag } from './session-tag.js';
 
@@ -40,6 +41,11 @@ export interface Permission extends KeyRange {
   readonly access: 'read' | 'write' | 'readWrite';
 }
 
+/** Whether a permission may have this range: it must contain a key. */
+export function isValidRange({ key, end }: KeyRange): boolean {
+  return key.length > 0 && (end === null || end.length === 0 || compareBytes(key, end) < 0);
+}
+
 /** A user. */
 export interface User {
   /** The bcrypt hash of the password. Empty: none fits. Null: the user can never have one. */
@@ -67,6 +73,28 @@ export interface AuthState {
   readonly users: ByName<User>;
   /** The permissions of each role, sorted by their first key. */
   readonly roles: ByName<readonly Permission[]>;
+}
+
+/** Users and roles as an operator sees them: without hashes, and without the key for tokens. */
+export interface AuthReport {
+  readonly isEnabled: boolean;
+  readonly users: readonly {
+    readonly name: string;
+    readonly hasPassword: boolean;
+    readonly roles: readonly string[];
+  }[];
+  readonly roles: readonly { readonly name: string; readonly permissions: readonly Permission[] }[];
+}
+
+/** Makes the report of a state. */
+export function authReport({ tokenKey, users, roles }: AuthState): AuthReport {
+  return {
+    isEnabled: tokenKey !== null,
+    users: Array.from(users.entries(), ([name, user]) => {
+      return { name, hasPassword: user.hash !== null, roles: user.roles };
+    }),
+    roles: Array.from(roles.entries(), ([name, permissions]) => ({ name, permissions })),
+  };
 }
 
 /** Access to a range of keys, to the keys of a lease, or to the keys of all leases. */

@@ -6,6 +6,9 @@
 import { Worker } from 'node:worker_threads';
 import { bcryptSource } from './bcrypt-source.js';
 
+/** The usual cost of a hash. It is etcd's. */
+export const bcryptCostDefault = 10;
+
 /** A thread without work ends after this time, milliseconds. */
 const idleMillis = 10_000;
 

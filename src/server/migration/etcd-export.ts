@@ -1,5 +1,5 @@
 /**
- * Writes the keys, their history and the leases of a cluster as a snapshot file of etcd
+ * Writes the keys, their history, the leases and the users of a cluster as a snapshot file of etcd
  * (etcd-file.ts). It takes a backup first, and converts it.
  *
  * Invariant: the file gets its name only when it is complete and on disk.

@@ -5,7 +5,7 @@
  *     key    position → `KeyValue`, for each version of each key. A deletion has only the key
  *     lease  id, 8 bytes big-endian → `StoredLease`
  *     meta   `compactionNames` → position
- *     auth   `authEnabled` → a byte, 1 if it is on; `authUsers` has an entry for each user
+ *     auth…  see etcd-users.ts
  *
  * A position is: revision u64 · `_` · number within the revision u64 · `t` for a deletion. Its
  * numbers are big-endian, so positions sort by age.

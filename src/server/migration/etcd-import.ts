@@ -29,6 +29,7 @@ import {
   StoredLease,
   subRevisionOf,
 } from './etcd-file.js';
+import { authBucketNames, authRowsOf } from './etcd-users.js';
 
 const hashBytes = 32;
 
@@ -42,8 +43,6 @@ const shownBytesMax = 200;
 export interface Imported {
   readonly summary: EtcdSummary;
   readonly machine: Machine;
-  /** What the machine cannot hold. */
-  readonly auth: { readonly isEnabled: boolean; readonly users: number };
 }
 
 /** Whether a file begins like a snapshot of etcd. False if it cannot be read. */
@@ -69,14 +68,13 @@ export async function importEtcd(
   try {
     const bytes = fs.fstatSync(opened).size;
     const sha256 = await checkedHash(file, opened, bytes - hashBytes, reported);
-    const names = ['key', 'lease', 'meta', 'auth', 'authUsers'];
+    const names = ['key', 'lease', 'meta', ...authBucketNames];
     const reader = new BoltReader(opened, bytes - hashBytes, names);
     if (!reader.has('key')) throw new WireError('it has no bucket of keys');
-    const auth = authOf(reader);
     const { machine, revision } = await stateOf(reader, bounds, () => {
       reported(reader.readBytes, bytes);
     });
-    return { summary: etcdSummary({ file, bytes, sha256, revision }, machine), machine, auth };
+    return { summary: etcdSummary({ file, bytes, sha256, revision }, machine), machine };
   } catch (error) {
     if (![WireError, ProtobufError, StateRowError].some((kind) => error instanceof kind))
       throw error;
@@ -104,22 +102,13 @@ async function checkedHash(
   return hash.toString('hex');
 }
 
-function authOf(reader: BoltReader): Imported['auth'] {
-  let isEnabled = false;
-  let users = 0;
-  for (const { key, value } of reader.entries('auth')) {
-    if (nameOf(key) === 'authEnabled') isEnabled = value[0] === 1;
-  }
-  for (const _ of reader.entries('authUsers')) users += 1;
-  return { isEnabled, users };
-}
-
 async function stateOf(
   reader: BoltReader,
   bounds: StateBounds,
   progressed: () => void,
 ): Promise<{ readonly machine: Machine; readonly revision: number }> {
   const importing = new MachineImporting();
+  importing.auth(authRowsOf(reader));
   let compacted = 0;
   for (const { key, value } of reader.entries('meta')) {
     if (compactionNames.includes(nameOf(key))) compacted = Math.max(compacted, revisionOf(value));

@@ -19,9 +19,10 @@ import type { StateView } from '../../replica/api.js';
 import type { BoltEntry } from './bolt-format.js';
 import { type Buckets, boltPages, type FilePart } from './bolt-writer.js';
 import { compactionNames, positionOf, StoredLease } from './etcd-file.js';
+import { authBuckets } from './etcd-users.js';
 
 /** The buckets of etcd that stay empty. */
-const emptyBuckets = 'alarm auth authRoles authUsers cluster members members_removed'.split(' ');
+const emptyBuckets = 'alarm cluster members members_removed'.split(' ');
 
 /** The size of the parts of a snapshot, bytes. It is etcd's. */
 const partBytes = 32 * 1024;
@@ -61,6 +62,7 @@ function* bucketsOf(state: StateView, keys: RetainedKeys): Generator<null, Bucke
   const compactions = keys.compactedRevision === 0 ? [] : compactionNames;
   const small = {
     ...Object.fromEntries(emptyBuckets.map((name) => [name, []])),
+    ...authBuckets(state.auth.state),
     meta: compactions.map((name) => ({ key: Buffer.from(name), value })),
   };
   const lease = yield* leaseEntries(state.leases.freeze().rows);

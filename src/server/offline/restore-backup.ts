@@ -44,8 +44,6 @@ export interface RestoreWords {
   /** Set if the cluster in the backup is lost: the new one replaces it, and those with these ids.
    * Their clients switch to the new one. @default it is a copy, which these clients refuse */
   readonly replaces?: readonly string[];
-  /** Accepts a snapshot of etcd although its users and roles are lost. */
-  readonly withoutUsers?: boolean;
   /** See `WalOptions`. */
   readonly segmentBytesMax?: number;
 }
@@ -60,6 +58,8 @@ export interface RestoredCluster {
   /** Index at which its log begins. */
   readonly index: Index;
   readonly revision: number;
+  /** Whether authentication is on. */
+  readonly hasAuthentication: boolean;
   /** Ids of the clusters whose clients switch to it. */
   readonly replaces: readonly string[];
 }
@@ -102,7 +102,8 @@ export async function restoreBackup(
     const { index } = made.header.base;
     const { revision } = machine;
     const ids = replaces.map((each) => each.clusterId);
-    return { from, cluster, clusterId, server: id, data, index, revision, replaces: ids };
+    const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
+    return { from, cluster, clusterId, server: id, data, ...state, replaces: ids };
   } finally {
     lock.release();
   }
@@ -140,15 +141,7 @@ async function fromEtcd(file: string, words: RestoreWords, reported: Reported): 
     const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
     throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
   }
-  const { summary: from, machine, auth } = await importEtcd(file, reported);
-  if ((auth.isEnabled || auth.users > 0) && words.withoutUsers !== true) {
-    const state = auth.isEnabled ? 'on' : 'off';
-    const message =
-      `${file} has users (${auth.users}), and authentication is ${state}. ` +
-      'Quorate has no users yet, so every client could read and change every key: add ' +
-      '--without-users to accept that';
-    throw new QuorateError('BAD_REQUEST', message);
-  }
+  const { summary: from, machine } = await importEtcd(file, reported);
   return { from, machine, origin: `etcd at revision ${from.revision}`, replaces: [], backup: null };
 }
 

@@ -210,7 +210,9 @@ export class ClientAcceptor {
   #acceptZooKeeper(socket: Socket): void {
     const { secret, zooKeeper, certificates = null, unknownPeer } = this.#deps;
     const client = zooKeeperClientOf(socket);
-    const fault = zooKeeper?.isOpen ? null : zooKeeperFault(client, certificates, secret !== null);
+    // Otherwise a stranger could fill the memory of a cluster that has users.
+    const isClosed = secret !== null || this.#deps.hasUsers?.() === true;
+    const fault = zooKeeper?.isOpen ? null : zooKeeperFault(client, certificates, isClosed);
     if (fault !== null) unknownPeer(client.remoteAddress, fault);
     if (fault === null && zooKeeper !== undefined) zooKeeper.accept(socket, client);
     else socket.destroy();

@@ -22,6 +22,8 @@ export interface Certificates {
   readonly ca?: string;
   /** Whether the common name in such a certificate is a user. @default false */
   readonly namesAreUsers?: boolean;
+  /** Returns the newest ones: the same object as before, unless they were renewed. */
+  readonly newest?: () => Certificates;
 }
 
 /** How a client is connected. See `ClientPath` in grpc/methods.ts. */
@@ -70,12 +72,19 @@ export function accessFault(
 
 /** Makes TLS handshakes with the connections that it is given. */
 export function createTlsServer(certificates: Certificates, handshakeTimeout: number): Server {
-  return createServer({
+  const server = createServer({
     ...certificates,
     handshakeTimeout,
     requestCert: certificates.ca !== undefined,
     rejectUnauthorized: true,
     // gRPC offers only h2. curl and browsers offer both, and JSON is served by HTTP/1.1.
     ALPNProtocols: ['http/1.1', 'h2'],
+  });
+  let used = certificates;
+  // Before Node's own listener, which begins the handshake.
+  return server.prependListener('connection', () => {
+    const newest = certificates.newest?.() ?? used;
+    if (newest !== used) server.setSecureContext(newest);
+    used = newest;
   });
 }

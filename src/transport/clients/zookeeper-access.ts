@@ -4,7 +4,7 @@
  *
  * Invariant: unless the operator has opened the protocol, a client needs a certificate if there are
  * trusted authorities. Otherwise a client on another machine is served only by a server without a
- * secret, and only with TLS if the server has a certificate.
+ * secret and users, and only with TLS if the server has a certificate.
  */
 
 import type { Socket } from 'node:net';
@@ -45,12 +45,12 @@ export function zooKeeperClientOf(socket: Socket): Client {
 export function zooKeeperFault(
   client: Pick<Client, 'isOnThisHost' | 'usesTls'>,
   certificates: Certificates | null,
-  hasSecret: boolean,
+  isClosed: boolean,
 ): string | null {
   const fault = (lack: string): string => `its ZooKeeper client has no ${lack}: see zookeeper-open`;
   if (certificates?.ca !== undefined) return client.usesTls ? null : fault('TLS certificate');
   if (client.isOnThisHost) return null;
-  if (hasSecret) return fault('secret');
+  if (isClosed) return fault('secret');
   return certificates === null || client.usesTls ? null : fault('TLS');
 }
 

@@ -15,6 +15,7 @@ import {
   streamsListedMax,
 } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
+import { authReportFormat } from '../../machine/auth/auth-format.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
 import { reply as machineReply } from '../../machine/formats.js';
@@ -167,6 +168,7 @@ const request = union<ClientRequest, 'type'>(
     followPrefix: { code: 30, body: record({ ...id, prefix: stream, position, credit: u64 }) },
     awaitGroup: { code: 31, body: record({ ...id, stream, group: stream }) },
     groups: { code: 32, body: record({ ...id, stream, consistency }) },
+    auth: { code: 50, body: record({ ...id, consistency }) },
     credit: { code: 4, body: record({ ...id, amount: u64 }) },
     cancel: { code: 5, body: record(id) },
     status: { code: 8, body: record(id) },
@@ -347,6 +349,7 @@ const reply = union<ClientReply, 'type'>(
     },
     deliverable: { code: 31, body: record(id) },
     groups: { code: 32, body: record({ ...id, groups: list(u32, group, groupsMax, 'groups') }) },
+    auth: { code: 50, body: record({ ...id, report: authReportFormat }) },
     status: { code: 5, body: record({ ...id, status: whole(encodeStatus, decodeStatus) }) },
     done: { code: 6, body: record({ ...id, message }) },
     goAway: { code: 7, body: record({ ...noId, error, addresses }) },

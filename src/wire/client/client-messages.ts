@@ -7,6 +7,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
+import type { AuthReport } from '../../machine/commands/auth-commands.js';
 import type { Reply, StreamState } from '../../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../../machine/commands/group-commands.js';
 import type {
@@ -361,6 +362,8 @@ export type ClientRequest =
     }
   /** Waits until a group has a record for a consumer. There is one reply: `deliverable`. */
   | ({ readonly type: 'awaitGroup'; readonly id: number } & GroupName)
+  /** All users and roles. */
+  | { readonly type: 'auth'; readonly id: number; readonly consistency: Consistency }
   /** The consumer groups of a stream. */
   | {
       readonly type: 'groups';
@@ -443,6 +446,7 @@ export type ClientReply =
       readonly beganAt: number;
     }
   | { readonly type: 'deliverable'; readonly id: number }
+  | { readonly type: 'auth'; readonly id: number; readonly report: AuthReport }
   | { readonly type: 'groups'; readonly id: number; readonly groups: readonly GroupState[] }
   | {
       readonly type: 'keysRead';

@@ -1,0 +1,45 @@
+/**
+ * `quorate cert new`: makes a client certificate for a cluster that was started with `--tls`. It
+ * needs the secret, and no server.
+ */
+
+import { type Command, InvalidArgumentError } from 'commander';
+import { examples, readCount, readName } from '../base/arguments.js';
+import { type GlobalOptions, print, printJson, secretOf } from '../base/context.js';
+import { UsageError } from '../base/faults.js';
+import { printable } from '../text/printable.js';
+
+const daysMax = 36_500;
+
+/** Adds the command. */
+export function addCert(program: Command): void {
+  program
+    .command('cert')
+    .description('create client certificates for servers with --tls')
+    .command('new')
+    .argument('<name>', 'name of the user', readUser)
+    .description('write NAME.crt, NAME.key and NAME-ca.crt')
+    .option('--days <n>', 'how long it is valid', readCount, 365)
+    .option('--dir <dir>', 'folder for the files', readName, '.')
+    .addHelpText('after', examples('cert new ann --secret-file secret.key'))
+    .action(
+      async (name: string, { days, dir }: { days: number; dir: string }, command: Command) => {
+        const options = command.optsWithGlobals<GlobalOptions>();
+        const { secret } = await secretOf(options);
+        if (secret === undefined)
+          throw new UsageError('give the secret of the cluster: --secret-file');
+        if (days > daysMax) throw new UsageError(`--days is at most ${daysMax}`);
+        const { writeClientFiles } = await import('../../server/auth/own-certificates.js');
+        const files = writeClientFiles(secret, { name, folder: dir, days });
+        if (options.json === true) return printJson(files);
+        print(`valid until ${files.validUntil}; give curl or etcdctl these options:`);
+        print(printable(`--cacert ${files.ca} --cert ${files.cert} --key ${files.key}`));
+      },
+    );
+}
+
+/** The name is also part of the names of files. */
+function readUser(text: string): string {
+  if (/^[\w@][\w.@:-]{0,63}$/.test(text)) return text;
+  throw new InvalidArgumentError('Expected at most 64 letters, digits and "_.@:-".');
+}

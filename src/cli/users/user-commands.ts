@@ -1,0 +1,173 @@
+/**
+ * What `quorate user`, `role` and `auth` do. Invariant: a password is never an argument, where
+ * other users of the machine could see it, and only its hash leaves this process.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { permittedPrefix } from '../../client/calls/auth-calls.js';
+import type { Client } from '../../client/client.js';
+import { BcryptThread, bcryptCostDefault } from '../../server/auth/bcrypt-thread.js';
+import { newTokenKey } from '../../server/auth/node-logins.js';
+import {
+  type CommandContext,
+  type GlobalOptions,
+  print,
+  printJson,
+  secretOf,
+} from '../base/context.js';
+import { CommandError, UsageError } from '../base/faults.js';
+import { fileBytes } from '../text/input.js';
+import { keyOf, shownKey } from '../text/notation.js';
+import { printable, textOf } from '../text/printable.js';
+import { table } from '../text/table.js';
+
+type Change = Parameters<Client['changeAuth']>[0];
+type Report = Awaited<ReturnType<Client['auth']>>;
+type Permission = Report['roles'][number]['permissions'][number];
+
+/** bcrypt ignores what comes after this many bytes. */
+const passwordBytesMax = 72;
+
+/** One call of a command. */
+interface Run {
+  readonly context: CommandContext;
+  readonly flags: GlobalOptions & {
+    readonly passwordFile?: string;
+    readonly certificateOnly?: true;
+    readonly prefix?: true;
+  };
+}
+
+/** The commands by their words. Each gets its arguments. */
+export const userCommands = {
+  'user add': async (run: Run, user = '') => {
+    if (run.flags.certificateOnly) await change(run, { kind: 'addUser', user, hash: null });
+    else await withPassword(run, { kind: 'addUser', user });
+  },
+  'user password': async (run: Run, user = '') => {
+    const { users } = await report(run);
+    if (users.some(({ name, hasPassword }) => name === user && !hasPassword)) {
+      throw new CommandError('this user has only a certificate: delete it, and add it again');
+    }
+    await withPassword(run, { kind: 'setPassword', user });
+  },
+  'user grant': (run: Run, user = '', role = '') => change(run, { kind: 'grantRole', user, role }),
+  'user revoke': (run: Run, user = '', role = '') =>
+    change(run, { kind: 'revokeRole', user, role }),
+  'user delete': (run: Run, user = '') => change(run, { kind: 'deleteUser', user }),
+  'user list': listUsers,
+
+  'role add': (run: Run, role = '') => change(run, { kind: 'addRole', role }),
+  'role grant': (run: Run, role = '', word = '', key = '') => {
+    const access = word === 'read' || word === 'write' ? word : 'readWrite';
+    const permission = { access, ...rangeOf(run, key) } as const;
+    return change(run, { kind: 'grantPermission', role, permission });
+  },
+  'role revoke': (run: Run, role = '', key = '') => {
+    return change(run, { kind: 'revokePermission', role, range: rangeOf(run, key) });
+  },
+  'role delete': (run: Run, role = '') => change(run, { kind: 'deleteRole', role }),
+  'role list': listRoles,
+
+  'auth enable': enable,
+  'auth disable': (run: Run) => change(run, { kind: 'disable' }),
+  'auth status': async (run: Run) => {
+    const { isEnabled } = await report(run);
+    if (run.context.json) printJson({ enabled: isEnabled });
+    else print(`authentication is ${isEnabled ? 'on' : 'off'}`);
+  },
+} satisfies Record<string, (run: Run, ...words: string[]) => Promise<void>>;
+
+/** For modules that load `userCommands` only when they need it. */
+export type UserCommands = typeof userCommands;
+
+function limits({ context }: Run) {
+  return { timeoutMillis: context.timeoutMillisEach, signal: undefined };
+}
+
+function change(run: Run, change: Change): Promise<void> {
+  return run.context.client.changeAuth(change, limits(run));
+}
+
+function report(run: Run): Promise<Report> {
+  return run.context.client.auth(limits(run));
+}
+
+function rangeOf({ flags }: Run, argument: string): Omit<Permission, 'access'> {
+  const key = keyOf(argument);
+  return flags.prefix ? permittedPrefix(key) : { key, end: null };
+}
+
+/** Sets the password of a file. Without a file, it makes one and prints it. */
+async function withPassword(
+  run: Run,
+  { kind, user }: { readonly kind: 'addUser' | 'setPassword'; readonly user: string },
+): Promise<void> {
+  const file = run.flags.passwordFile;
+  const password = file === undefined ? randomBytes(16).toString('hex') : await read(run, file);
+  const hash = await new Promise<string>((resolve, reject) => {
+    new BcryptThread().hash(password, bcryptCostDefault, (result) => {
+      if (typeof result === 'string') resolve(result);
+      else reject(result);
+    });
+  });
+  await change(run, { kind, user, hash });
+  if (file !== undefined) return;
+  if (run.context.json) printJson({ user, password });
+  else print(`password of ${printable(user)}, shown only now: ${password}`);
+}
+
+async function read({ flags }: Run, file: string): Promise<string> {
+  const password = textOf(await fileBytes(file, flags))?.replace(/\r?\n$/, '') ?? '';
+  if (password !== '' && Buffer.byteLength(password) <= passwordBytesMax) return password;
+  throw new UsageError(`a password has 1 to ${passwordBytesMax} bytes of UTF-8`);
+}
+
+async function enable(run: Run): Promise<void> {
+  if ((await secretOf(run.flags)).secret === undefined) {
+    throw new CommandError(
+      'without a secret, anyone can join the cluster, and this command would lose its access: ' +
+        'give the cluster a secret (quorate secret new), or use etcdctl auth enable',
+    );
+  }
+  const { users } = await report(run);
+  if (!users.some(({ name }) => name === 'root')) {
+    await withPassword(run, { kind: 'addUser', user: 'root' });
+  }
+  await change(run, { kind: 'grantRole', user: 'root', role: 'root' });
+  await change(run, { kind: 'enable', tokenKey: newTokenKey() });
+}
+
+async function listUsers(run: Run): Promise<void> {
+  const { users } = await report(run);
+  if (run.context.json) return users.forEach(printJson);
+  const rows = users.map(({ name, hasPassword, roles }) =>
+    [name, hasPassword ? 'password' : 'certificate', roles.join(', ')].map(printable),
+  );
+  print(await table(['USER', 'LOGIN', 'ROLES'], rows));
+}
+
+async function listRoles(run: Run): Promise<void> {
+  const roles = (await report(run)).roles.map(({ name, permissions }) => {
+    return { name, permissions: permissions.map(shown) };
+  });
+  if (run.context.json) return roles.forEach(printJson);
+  const rows = roles.flatMap(({ name, permissions }) => {
+    const lines = permissions.map(({ access, ...keys }) => [
+      access,
+      Object.entries(keys).flat().join(' '),
+    ]);
+    return (lines.length === 0 ? [['', '']] : lines).map((line) => [printable(name), ...line]);
+  });
+  print(await table(['ROLE', 'ACCESS', 'KEYS'], rows));
+}
+
+function shown(permission: Permission): { readonly access: string } & Record<string, string> {
+  const { key, end } = permission;
+  const access = permission.access.toLowerCase();
+  if (end === null) return { access, key: shownKey(key) };
+  if (end.length === 0 && key.length === 1 && key[0] === 0) return { access, prefix: '' };
+  const isPrefix = Buffer.compare(end, permittedPrefix(key).end ?? key) === 0;
+  if (isPrefix) return { access, prefix: shownKey(key) };
+  return { access, from: shownKey(key), ...(end.length > 0 && { to: shownKey(end) }) };
+}

@@ -1,0 +1,65 @@
+/**
+ * Reads the certificates of a server. Like etcd, it reads the files again for each handshake, so
+ * that they can be renewed without a restart.
+ *
+ * Invariant: only files that fit together are used. Tools replace them one after the other.
+ */
+
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { createSecureContext } from 'node:tls';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Certificates } from '../../transport/clients/http-access.js';
+import type { ServerConfig } from '../config.js';
+
+/** Reads the certificates; null: there are none. @throws QuorateError if they cannot be used */
+export function readCertificates(config: ServerConfig, log: Log): Certificates | null {
+  const { certFile, keyFile, trustedCaFile, certUsers: namesAreUsers } = config;
+  if (certFile === null || keyFile === null) return null;
+  const text = (name: string, path: string) => checked(name, () => readFileSync(path, 'utf8'));
+  const read = (): Certificates => ({
+    cert: text('cert-file', certFile),
+    key: text('key-file', keyFile),
+    ...(trustedCaFile !== null && { ca: text('trusted-ca-file', trustedCaFile) }),
+  });
+  const usable = (files: Certificates): Certificates => {
+    const { cert, key, ca } = files;
+    checked('cert-file', () => checkCertificate(certFile, cert));
+    checked('key-file is not the key of cert-file', () => createSecureContext({ cert, key }));
+    if (ca !== undefined) checked('trusted-ca-file', () => checkCertificate(trustedCaFile, ca));
+    return files;
+  };
+  let used = usable(read());
+  let fault = '';
+  const newest = (): Certificates => {
+    try {
+      const files = read();
+      if (files.cert !== used.cert || files.key !== used.key || files.ca !== used.ca) {
+        used = usable(files);
+        log.info({ validTo: new X509Certificate(used.cert).validTo }, 'certificates renewed');
+      }
+      fault = '';
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== fault) log.warn({ error: message }, 'the old certificates remain in use');
+      fault = message;
+    }
+    return used;
+  };
+  return { ...used, namesAreUsers, newest };
+}
+
+/** Node would take an empty list of authorities as its own list of public ones. */
+function checkCertificate(path: string | null, text: string): void {
+  if (!text.includes('CERTIFICATE-----')) throw new Error(`${path} has no PEM certificate`);
+  new X509Certificate(text);
+}
+
+function checked<T>(what: string, get: () => T): T {
+  try {
+    return get();
+  } catch (error) {
+    throw new QuorateError('BAD_REQUEST', `${what}: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Certificates from the cluster's own authority (authority.ts): that of a server, which it renews
+ * itself, and those of clients.
+ */
+
+import * as fs from 'node:fs';
+import { hostname, networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import type { Clock } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Certificates } from '../../transport/clients/http-access.js';
+import { type NetworkSecret, parseSecret } from '../../transport/gate/network-secret.js';
+import { Authority } from './authority.js';
+
+const dayMillis = 86_400_000;
+
+/** A server's certificate is valid this long, milliseconds. It is replaced much sooner, so that it
+ * has the present addresses of the machine. */
+const validMillis = 30 * dayMillis;
+const usedMillis = 600_000;
+
+/** What the certificate of a server depends on. */
+interface OwnServer {
+  /** Its keys may change while the server runs. */
+  readonly secret: NetworkSecret;
+  /** Its names and addresses besides those of the machine. */
+  readonly hostNames: readonly string[];
+  readonly namesAreUsers: boolean;
+}
+
+/** The certificates of a server with `tls`. */
+export function ownCertificates(
+  { secret, hostNames, namesAreUsers }: OwnServer,
+  clock: Pick<Clock, 'wallMillis'>,
+): Certificates {
+  const issue = () => {
+    const fromMillis = clock.wallMillis();
+    const addresses = Object.values(networkInterfaces()).flatMap((all = []) => all);
+    const local = [
+      'localhost',
+      hostname().toLowerCase(),
+      ...addresses.map(({ address }) => address),
+    ];
+    const hosts = [...new Set([...local, ...hostNames])].filter((host) => /^[\w.:-]+$/.test(host));
+    const subject = {
+      name: 'Quorate server',
+      hosts,
+      fromMillis,
+      untilMillis: fromMillis + validMillis,
+    };
+    const certificates = {
+      ...new Authority(secret.spoken).issue(subject),
+      ca: authorities(secret),
+    };
+    return { certificates, keys: secret.understood, fromMillis };
+  };
+  let used = issue();
+  const newest = (): Certificates => {
+    // The clock may also have been set back.
+    const isOld = Math.abs(clock.wallMillis() - used.fromMillis) >= usedMillis;
+    if (isOld || used.keys !== secret.understood) used = issue();
+    return used.certificates;
+  };
+  return { ...used.certificates, namesAreUsers, newest };
+}
+
+/** The certificates of the authorities of all keys, as PEM. */
+function authorities(secret: NetworkSecret): string {
+  return secret.understood.map((key) => new Authority(key).certificate()).join('');
+}
+
+/** The files of a client, and when its certificate ends. */
+export interface ClientFiles {
+  readonly cert: string;
+  readonly key: string;
+  readonly ca: string;
+  readonly validUntil: string;
+}
+
+/**
+ * Writes NAME.crt, NAME.key and NAME-ca.crt. It replaces no file.
+ * @throws QuorateError if one exists, or cannot be written
+ */
+export function writeClientFiles(
+  secretText: string,
+  { name, folder, days }: { readonly name: string; readonly folder: string; readonly days: number },
+): ClientFiles {
+  const secret = parseSecret(secretText);
+  const fromMillis = Date.now();
+  const untilMillis = fromMillis + days * dayMillis;
+  const issued = new Authority(secret.spoken).issue({ name, hosts: null, fromMillis, untilMillis });
+  const texts = { ...issued, ca: authorities(secret) };
+  const base = join(folder, name);
+  const paths = { cert: `${base}.crt`, key: `${base}.key`, ca: `${base}-ca.crt` };
+  const existing = Object.values(paths).find((path) => fs.existsSync(path));
+  if (existing !== undefined) {
+    throw new QuorateError('BAD_REQUEST', `${existing} exists: move it away, or use --dir`);
+  }
+  for (const part of ['key', 'cert', 'ca'] as const) {
+    try {
+      const mode = part === 'key' ? 0o600 : 0o644;
+      fs.writeFileSync(paths[part], texts[part], { mode, flag: 'wx', flush: true });
+    } catch (error) {
+      throw new QuorateError(
+        'BAD_REQUEST',
+        `cannot write ${paths[part]}: ${(error as Error).message}`,
+      );
+    }
+  }
+  return { ...paths, validUntil: new Date(untilMillis).toISOString().replace(/\.\d+/, '') };
+}

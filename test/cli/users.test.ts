@@ -1,0 +1,87 @@
+/**
+ * `quorate user`, `role` and `auth` with a server: what they change counts for its other clients.
+ */
+
+import { writeFileSync } from 'node:fs';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { describeFault } from '../../src/cli/base/faults.js';
+import { buildProgram } from '../../src/cli/program.js';
+import { createServer } from '../../src/server/embed.js';
+import { writeNewSecret } from '../../src/server/secret-file.js';
+import { AuthClient, bytes } from '../etcd/auth-client.js';
+import { withFolder } from '../server/with-folder.js';
+
+/** Runs a command in this process. @returns what it printed, or its error */
+async function run(words: readonly string[]): Promise<string> {
+  let out = '';
+  const { write } = process.stdout;
+  process.stdout.write = (text: string) => {
+    out += text;
+    return true;
+  };
+  try {
+    await buildProgram({ code: 0 }).parseAsync([...words, '--timeout', '60s'], { from: 'user' });
+  } catch (error) {
+    out += describeFault(error);
+  } finally {
+    process.stdout.write = write;
+  }
+  return out.trim().replace(/ +/g, ' ');
+}
+
+test('an operator with the secret manages users, and replaces a lost password', () =>
+  withFolder(async (folder) => {
+    const secretFile = `${folder}/secret`;
+    writeNewSecret(secretFile);
+    writeFileSync(`${folder}/password`, "ann's\n");
+    const data = `${folder}/data`;
+    await using server = await createServer({
+      listen: '127.0.0.1:0',
+      data,
+      mdns: false,
+      secretFile,
+    });
+    const [address = ''] = server.addresses;
+    const quorate = (line: string) =>
+      run([...line.split(' '), '-t', address, '--secret-file', secretFile]);
+    assert.match(await quorate('auth enable'), /^password of root, shown only now: \w{32}$/);
+    const lines: readonly (readonly [string, string])[] = [
+      ['auth enable', ''],
+      ['auth status', 'authentication is on'],
+      [`user add ann --password-file ${folder}/password`, ''],
+      ['user add app --certificate-only', ''],
+      ['user password app', 'this user has only a certificate: delete it, and add it again'],
+      ['user grant ann shop', 'there is no such role: quorate role list shows all'],
+      ['role add shop', ''],
+      ['role grant shop write --prefix shop/', ''],
+      ['role grant shop readwrite one', ''],
+      ['user grant ann shop', ''],
+      ['user list', 'USER LOGIN ROLES\nann password shop\napp certificate\nroot password root'],
+      ['role list', 'ROLE ACCESS KEYS\nshop readwrite key one\nshop write prefix shop/'],
+    ];
+    for (const [line, wanted] of lines) assert.is(await quorate(line), wanted, line);
+    using ann = await new AuthClient(address).logIn('ann');
+    const key = { key: bytes('shop/a') };
+    const rights = async () => [
+      await ann.outcome('KV/Put', key),
+      await ann.outcome('KV/Range', key),
+    ];
+    assert.equal(await rights(), ['ok', 'permission denied']);
+    assert.is(await quorate('role revoke shop --prefix shop/'), '');
+    assert.is(await quorate('role grant shop read --prefix '), '');
+    assert.equal(await rights(), ['permission denied', 'ok']);
+    const { password } = JSON.parse(await quorate('user password root --json'));
+    using root = await new AuthClient(address).logIn('root', password);
+    await root.must('Auth/UserList');
+  }));
+
+test('without a secret, the command does not lock itself out', () =>
+  withFolder(async (data) => {
+    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    const target = ['-t', server.addresses[0] as string];
+    assert.match(await run(['auth', 'enable', ...target]), /^without a secret/);
+    assert.is(await run(['auth', 'status', ...target]), 'authentication is off');
+  }));
+
+test.run();

@@ -1,0 +1,92 @@
+/**
+ * The cluster's own authority: which certificates count, and when a server renews its own.
+ */
+
+import { execFileSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { ownCertificates, writeClientFiles } from '../../src/server/auth/own-certificates.js';
+import { createServer } from '../../src/server/embed.js';
+import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
+import { etcdctl, testWithEtcd } from '../etcd/real-etcd.js';
+import { withFolder } from './with-folder.js';
+
+const [first, second] = [newSecretText(), newSecretText()];
+const plain = { hostNames: ['db.example', 'fd00::1'], namesAreUsers: true };
+
+/** Whether OpenSSL accepts a certificate for a purpose, by its strict rules. */
+function isValid(ca: string, cert: string, purpose: 'sslclient' | 'sslserver'): boolean {
+  const words = ['verify', '-x509_strict', '-purpose', purpose, '-CAfile', ca, cert];
+  try {
+    execFileSync('openssl', words, { stdio: 'pipe' });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+test('a certificate counts only for its purpose, and only with the same secret', () =>
+  withFolder(async (folder) => {
+    const ann = writeClientFiles(first, { name: 'ann', folder, days: 1 });
+    const bob = writeClientFiles(second + first, { name: 'bob', folder, days: 36_500 });
+    assert.is(statSync(ann.key).mode & 0o777, 0o600);
+    const own = ownCertificates({ ...plain, secret: parseSecret(first) }, { wallMillis: Date.now });
+    const [server, trusted] = [`${folder}/server.crt`, `${folder}/trusted.crt`];
+    writeFileSync(server, own.cert);
+    writeFileSync(trusted, own.ca ?? '');
+    const asClients = [ann.cert, bob.cert, server].map((cert) =>
+      isValid(trusted, cert, 'sslclient'),
+    );
+    assert.equal(asClients, [true, false, false]);
+    const asServers = [server, ann.cert, bob.cert].map((cert) =>
+      isValid(bob.ca, cert, 'sslserver'),
+    );
+    assert.equal(asServers, [true, false, false]);
+    assert.ok(isValid(bob.ca, bob.cert, 'sslclient'));
+    const parsed = new X509Certificate(own.cert);
+    assert.ok(
+      parsed.checkHost('db.example') && parsed.checkIP('fd00::1') && parsed.checkIP('127.0.0.1'),
+    );
+    const key = readFileSync(ann.key, 'utf8');
+    assert.throws(() => writeClientFiles(first, { name: 'ann', folder, days: 1 }), /exists/);
+    assert.is(readFileSync(ann.key, 'utf8'), key);
+  }));
+
+test('a server renews its certificate after a while, and when its secret changes', () => {
+  let now = Date.UTC(2030, 0);
+  const secret = parseSecret(first);
+  const own = ownCertificates({ ...plain, secret }, { wallMillis: () => now });
+  const newest = () => own.newest?.() ?? own;
+  const before = newest();
+  assert.is(newest(), before);
+  now += 40 * 86_400_000;
+  const renewed = new X509Certificate(newest().cert);
+  assert.ok(Date.parse(renewed.validFrom) < now && Date.parse(renewed.validTo) > now);
+  secret.change(parseSecret(second));
+  assert.is.not(new X509Certificate(newest().cert).issuer, renewed.issuer);
+});
+
+testWithEtcd('with tls, etcdctl needs only the files of a user', () =>
+  withFolder(async (folder) => {
+    const options = { listen: '127.0.0.1:0', data: `${folder}/data`, mdns: false, tls: true };
+    assert.match(await createServer(options).then(String, String), /tls needs a secret/);
+    await using server = await createServer({ ...options, secret: first });
+    const as = (name: string, secret: string) => {
+      const { ca, cert, key } = writeClientFiles(secret, { name, folder, days: 1 });
+      const tls = ['--cacert', ca, '--cert', cert, '--key', key, '--command-timeout=30s'];
+      return (line: string) =>
+        etcdctl(`--endpoints=https://${server.addresses[0]}`, ...tls, ...line.split(' ')).catch(
+          String,
+        );
+    };
+    const [root, ann] = [as('root', first), as('ann', first)];
+    await root('user add root --no-password');
+    await root('auth enable');
+    assert.is(await root('put a 1'), 'OK\n');
+    assert.match(await ann('put a 1'), 'permission denied');
+  }),
+);
+
+test.run();
