@@ -5,6 +5,7 @@
 
 import { addressMutants } from './address-mutants.js';
 import { argumentMutants } from './argument-mutants.js';
+import { authMutants } from './auth-mutants.js';
 import { backupMutants } from './backup-mutants.js';
 import { bootstrapMutants } from './bootstrap-mutants.js';
 import { cliMutants } from './cli-mutants.js';
@@ -76,5 +77,6 @@ export const mutants: readonly Mutant[] = [
   ...processMutants,
   ...connectMutants,
   ...frontMutants,
+  ...authMutants,
   ...etcdMutants,
 ];

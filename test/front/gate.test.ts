@@ -1,0 +1,172 @@
+/**
+ * Permissions at a server that is behind the cluster: it must neither refuse what is allowed, nor
+ * show what is not. Also how long tokens last.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Clock } from '../../src/base/clock.js';
+import { silentLog } from '../../src/base/log.js';
+import { type Credentials, Gate } from '../../src/front/base/gate.js';
+import { LocalState } from '../../src/front/base/local-state.js';
+import { ServerSession } from '../../src/front/base/server-session.js';
+import { guarded } from '../../src/front/grpc/guarded-calls.js';
+import { type Call, type UnaryMethod, unary } from '../../src/grpc/methods.js';
+import { MessageType } from '../../src/grpc/protobuf.js';
+import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
+import type { ReplicaApi } from '../../src/replica/api.js';
+import { nodeLogins } from '../../src/server/auth/node-logins.js';
+import { Bench, text } from '../machine/fixtures.js';
+
+const ttlMillis = 10_000;
+const grant = { kind: 'grantRole', user: 'ann', role: 'root' } as const;
+const revoke = { ...grant, kind: 'revokeRole' } as const;
+const enable = { kind: 'enable', tokenKey: text('key') } as const;
+
+/** A log, and servers that apply it only at a read barrier. */
+class Cluster {
+  now = 0;
+  /** Checks of passwords that wait. */
+  readonly checks: (() => void)[] = [];
+  readonly log: AuthChange[] = [
+    { kind: 'addUser', user: 'root', hash: null },
+    { ...grant, user: 'root' },
+    { kind: 'addUser', user: 'ann', hash: 'old' },
+  ];
+
+  server(clusterId = 'one'): Gate {
+    const bench = new Bench();
+    const replica = {
+      clusterId,
+      auth: bench.machine.auth,
+      get appliedIndex() {
+        return bench.machine.appliedIndex;
+      },
+      readKeys: (_op, _consistency, answer) => {
+        for (const change of this.log.slice(bench.machine.appliedIndex - 1)) {
+          bench.apply({ op: 'changeAuth', tag: null, change });
+        }
+        answer({ ok: true, value: {} as never });
+      },
+    } as ReplicaApi;
+    const clock = { monotonicMillis: () => this.now, wallMillis: () => this.now } as Clock;
+    const session = new ServerSession(replica, clock);
+    const local = new LocalState(replica, session, clock);
+    return new Gate(
+      { replica, clock, session, local },
+      {
+        ...nodeLogins({ tokenTtl: ttlMillis, bcryptCost: 4 }, { clock, log: silentLog }),
+        verify: ({ password }, hash, answer) => {
+          this.checks.push(() => answer({ ok: true, value: password === hash }));
+        },
+      },
+    );
+  }
+
+  /** Logs ann in. @param meanwhile runs while her password is checked */
+  token(gate: Gate, meanwhile = (): void => undefined): string {
+    let result = '';
+    gate.logins.logIn({ name: 'ann', password: 'old', host: '' }, (outcome) => {
+      if (outcome.ok) result = 'token' in outcome.value ? outcome.value.token : outcome.value.fault;
+    });
+    meanwhile();
+    while (this.checks.length > 0) this.checks.shift()?.();
+    return result;
+  }
+}
+
+/** Who is admitted as root, or the error. */
+function admitted(gate: Gate, token?: string, client: Credentials['client'] = {}): string {
+  let result = 'no answer';
+  gate.admit({ token, client }, 'root', (outcome) => {
+    result = outcome.ok ? `as "${outcome.value.name}"` : outcome.error.code;
+  });
+  return result;
+}
+
+test('a server that has just started does not take authentication for off', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  assert.is(admitted(cluster.server()), 'UNAUTHENTICATED');
+});
+
+test('a server that is behind accepts a new token and a new permission', () => {
+  const cluster = new Cluster();
+  const [first, second] = [cluster.server(), cluster.server()];
+  assert.is(admitted(second), 'as ""');
+  cluster.log.push(enable, grant);
+  const token = cluster.token(first);
+  assert.is(admitted(second, token), 'as "ann"');
+  cluster.log.push(revoke);
+  second.local.catchUp(() => cluster.log.push(grant));
+  assert.is(admitted(second, token), 'as "ann"');
+});
+
+test('a read is not answered if its barrier brings the end of its permission', () => {
+  const cluster = new Cluster();
+  const gate = cluster.server();
+  const Empty = new MessageType({});
+  const Read = unary(Empty, Empty, (_request, call) => gate.local.catchUp(() => call.reply({})));
+  const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
+  const method = guarded({ gate, rules: {}, errorOf }, { own: { Read } })['own']?.['Read'];
+  const answers: string[] = [];
+  const read = (client: Credentials['client']): void => {
+    const before = answers.length;
+    const call = {
+      client,
+      get isOver() {
+        return answers.length > before;
+      },
+      onCancelled: () => undefined,
+      reply: () => answers.push('data'),
+      fail: ({ message }: { message: string }) => answers.push(message),
+    };
+    (method as UnaryMethod).handle({} as never, call as unknown as Call<never>);
+  };
+  read({});
+  cluster.log.push(enable, grant);
+  read({});
+  read({ certifiedName: 'ann' });
+  cluster.log.push(revoke);
+  read({ certifiedName: 'ann' });
+  assert.equal(answers, ['data', 'UNAUTHENTICATED', 'data', 'PERMISSION_DENIED']);
+});
+
+test('a client that only a login lets in is refused when authentication is off', () => {
+  const cluster = new Cluster();
+  const gate = cluster.server();
+  cluster.log.push(enable, grant);
+  const token = cluster.token(gate);
+  assert.is(admitted(gate, token, { needsLogin: true }), 'as "ann"');
+  cluster.log.push({ kind: 'disable' });
+  gate.local.catchUp(() => undefined);
+  assert.is(admitted(gate, token, { needsLogin: true }), 'PERMISSION_DENIED');
+});
+
+test('a token lasts where it is used, and only in its cluster', () => {
+  const cluster = new Cluster();
+  const [first, second] = [cluster.server(), cluster.server()];
+  cluster.log.push(enable, grant);
+  const token = cluster.token(first);
+  assert.is(admitted(cluster.server('a copy'), token), 'LOGIN_EXPIRED');
+  for (let i = 0; i < 3; i++) {
+    cluster.now += ttlMillis - 1;
+    assert.is(admitted(first, token), 'as "ann"');
+  }
+  assert.is(admitted(second, token), 'LOGIN_EXPIRED');
+  cluster.now += ttlMillis;
+  assert.is(admitted(first, token), 'LOGIN_EXPIRED');
+});
+
+test('a password that is changed during its check gives no token', () => {
+  const cluster = new Cluster();
+  const gate = cluster.server();
+  cluster.log.push(enable);
+  const change = (): void => {
+    cluster.log.push({ kind: 'setPassword', user: 'ann', hash: 'new' });
+    gate.local.catchUp(() => undefined);
+  };
+  assert.is(cluster.token(gate, change), 'wrong');
+});
+
+test.run();
