@@ -246,14 +246,16 @@ bench-deps: etcd-deps ## Install etcd, ZooKeeper and a JRE for bench-compare, wi
 
 # Debian 12 has etcd 3.4, so the programs of a newer Debian are unpacked. Tests prefer them.
 NEWER_ETCD = $(HOME)/.cache/quorate/etcd
-etcd-deps: ## Install etcd and gRPC for Python with apt-get; tests use them
+etcd-deps: ## Install etcd, and gRPC for Python and Go, with apt-get; tests use them
 	@if command -v etcd >/dev/null && command -v etcdctl >/dev/null && command -v openssl >/dev/null && \
+	  command -v go >/dev/null && command -v protoc-gen-go-grpc >/dev/null && \
 	  /usr/bin/python3 -c 'import grpc, grpc_tools.protoc' 2>/dev/null; then echo "etcd is installed"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
 	  set -- install -y -q --no-install-recommends etcd-server etcd-client openssl \
-	    python3-grpcio python3-grpc-tools python3-protobuf python3-pkg-resources; \
+	    python3-grpcio python3-grpc-tools python3-protobuf python3-pkg-resources \
+	    golang-go golang-google-grpc-dev protobuf-compiler protoc-gen-go-1-3 protoc-gen-go-grpc; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
-	else echo "install etcd and gRPC for Python, or their tests are skipped" >&2; fi
+	else echo "install etcd, and gRPC for Python and Go, or their tests are skipped" >&2; fi
 	@[ -x "$(NEWER_ETCD)/etcdutl" ] || test/etcd/install-etcd.sh forky "$(NEWER_ETCD)" || \
 	  test/etcd/install-etcd.sh trixie "$(NEWER_ETCD)" || echo "tests use the etcd on the PATH" >&2
 

@@ -6,7 +6,7 @@
 // time limit: 240 s
 
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
 import { test } from 'uvu';
@@ -277,6 +277,31 @@ if (!hasPython) console.warn('skipped: gRPC for Python is not installed (make et
   await run(1, 'docs/examples/worker.py', 'mail', 'backup');
   assert.is(await run(2, 'docs/examples/worker.py'), 'doing mail\ndoing backup\n');
   assert.is(await run(0, 'docs/examples/worker.py'), '');
+});
+
+/** Debian's libraries for Go. They are found by their folder, not as modules. */
+const goLibraries = '/usr/share/gocode';
+const hasGo = spawnSync('protoc-gen-go-grpc', ['--version']).status === 0;
+if (!hasGo) console.warn('skipped: gRPC for Go is not installed (make etcd-deps)');
+
+(hasGo ? test : test.skip)('worker.go does each job once, by gRPC', async () => {
+  const { folder, all } = servers;
+  const cwd = `${folder}/src/worker`;
+  const run = async (server: number, program: string, ...words: string[]): Promise<string> => {
+    const go = { GO111MODULE: 'off', GOPATH: `${folder}:${goLibraries}` };
+    const env = { ...process.env, ...go, QUORATE_TARGETS: all[server]?.address };
+    return (await promisify(execFile)(program, words, { cwd, env })).stdout;
+  };
+  mkdirSync(cwd, { recursive: true });
+  copyFileSync('docs/examples/worker.go', `${cwd}/worker.go`);
+  copyFileSync('docs/quorate.proto', `${cwd}/quorate.proto`);
+  await run(0, 'protoc', '--go_out=.', '--go-grpc_out=.', 'quorate.proto');
+  // Without optimisations and symbols, the first build takes 15 s of CPU time. Go keeps a cache.
+  await run(0, 'go', 'build', '-gcflags=google.golang.org/...=-N -l', '-ldflags=-s -w');
+  await run(0, './worker', 'mail');
+  await run(1, './worker', 'mail', 'backup');
+  assert.is(await run(2, './worker'), 'doing mail\ndoing backup\n');
+  assert.is(await run(0, './worker'), '');
 });
 
 test.run();
