@@ -33,6 +33,8 @@ export interface GrpcOptions {
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest message that a client may send, bytes. */
   readonly messageBytesMax: number;
+  /** For how long this server has had no leader, milliseconds; null: it has one. */
+  readonly leaderlessMillis: () => number | null;
   /** Decompresses gzip; null when the result is larger than allowed or the input is malformed. */
   readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
 }
@@ -44,6 +46,14 @@ const smallReplyBytesMax = 1024;
 
 /** While more bytes of a call wait for its client, the call receives no more messages. */
 const unreadBytesMax = 1024 * 1024;
+
+/** Calls with the header `hasleader` need a leader. Without one, etcd refuses new calls at once. Here
+ * they first wait for an election, so that clients do not notice a failover. Open streams end after
+ * the second time, as in etcd. Milliseconds. */
+const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
+
+/** Only etcd's clients send that header. They compare the text. */
+const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
 
 /** Size of the compression flag and the length before each message, bytes. */
 const prefixBytes = 5;
@@ -217,8 +227,11 @@ export class GrpcCalls {
     { readonly atMillis: number; readonly receiver: MessageReceiver<never> }
   >();
   #nowMillis = 0;
-  /** Open calls that are to end when there is no leader (`hasleader`), and their receivers. */
-  readonly #needLeader = new Map<GrpcCall<never>, MessageReceiver<never>>();
+  /** Calls that need a leader, and their receivers: those that wait for one, and open streams. */
+  readonly #needLeader = {
+    waiting: new Map<GrpcCall<never>, MessageReceiver<never>>(),
+    open: new Map<GrpcCall<never>, MessageReceiver<never>>(),
+  };
 
   constructor(options: GrpcOptions, client: ClientPath) {
     this.#options = options;
@@ -241,20 +254,11 @@ export class GrpcCalls {
     return ignored;
   }
 
-  /** Ends the calls whose clients asked for it, because there has been no leader for too long. */
-  lostLeader(error: GrpcError): void {
-    for (const [call, receiver] of this.#needLeader) {
-      if (call.isOver) continue;
-      call.fail(error);
-      receiver.cancelled();
-    }
-    this.#needLeader.clear();
-  }
-
   /** Advances the time, and ends calls whose time limit has expired. */
   tick(elapsedMillis: number): void {
     this.#nowMillis += elapsedMillis;
-    for (const call of this.#needLeader.keys()) if (call.isOver) this.#needLeader.delete(call);
+    this.#checkLeader('waiting');
+    this.#checkLeader('open');
     for (const [call, { atMillis, receiver }] of this.#deadlines) {
       if (!call.isOver && atMillis > this.#nowMillis) continue;
       this.#deadlines.delete(call);
@@ -262,6 +266,22 @@ export class GrpcCalls {
       call.fail({ code: statusCode.deadlineExceeded, message: 'context deadline exceeded' });
       // Otherwise its watches, or its place in a queue, would remain.
       receiver.cancelled();
+    }
+  }
+
+  #checkLeader(kind: keyof typeof leaderlessMillisMax): void {
+    const calls = this.#needLeader[kind];
+    if (calls.size === 0) return;
+    const millis = this.#options.leaderlessMillis();
+    for (const [call, receiver] of calls) {
+      if (call.isOver) calls.delete(call);
+      else if (millis === null && kind === 'waiting') {
+        calls.delete(call);
+        call.setPaused(false);
+      } else if (millis !== null && millis > leaderlessMillisMax[kind]) {
+        call.fail(noLeader);
+        receiver.cancelled();
+      }
     }
   }
 
@@ -277,11 +297,15 @@ export class GrpcCalls {
     const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);
     const atMillis = this.#nowMillis + (timeout ?? 0);
     if (timeout !== null) this.#deadlines.set(call, { atMillis, receiver });
-    if (('open' in method || method.sendsMany) && headerOf(headers, 'hasleader') === 'true') {
-      this.#needLeader.set(call, receiver);
-    }
     const messages = new MessageReader(this.#options, method.request, call, receiver);
     call.reader = messages;
+    if (headerOf(headers, 'hasleader') === 'true') {
+      if ('open' in method || method.sendsMany) this.#needLeader.open.set(call, receiver);
+      if (this.#options.leaderlessMillis() !== null) {
+        this.#needLeader.waiting.set(call, receiver);
+        call.setPaused(true);
+      }
+    }
     if (isLast) messages.data(new Uint8Array(0), true);
     return messages;
   }

@@ -46,9 +46,12 @@ const methods: Readonly<Record<string, Method>> = {
   })),
 };
 
+let leaderlessMillis: number | null = null;
+
 const calls = new GrpcCalls(
   {
     methodAt: (path) => methods[path],
+    leaderlessMillis: () => leaderlessMillis,
     messageBytesMax: 1000,
     gunzip: (bytes, maxOutputLength) => {
       try {
@@ -197,6 +200,32 @@ test('only POST with the content type of gRPC is a call', () => {
   assert.ok(isGrpc(type('application/grpc+proto')));
   assert.not.ok(isGrpc(type('application/grpc-web')));
   assert.not.ok(isGrpc(type('application/json')));
+});
+
+test('a call that needs a leader waits for an election, and fails if that takes long', () => {
+  const begin = (path: string, flags: number): Http2Peer => {
+    const peer = connect();
+    const block = peer.block(headersOf(path, ['hasleader', 'true']));
+    peer.send(frame(frameType.headers, frameFlag.endHeaders, 1, block));
+    peer.send(frame(frameType.data, flags, 1, messageOf(1)));
+    return peer;
+  };
+  const after = (millis: number | null, peer: Http2Peer): string => {
+    leaderlessMillis = millis;
+    calls.tick(0);
+    const { numbers, status, message = '' } = read(peer);
+    return `${numbers} ${status ?? 'open'} ${message}`.trim();
+  };
+  leaderlessMillis = 0;
+  const [stream, short] = [begin('/t.S/Echo', 0), begin('/t.S/Double', frameFlag.endStream)];
+  assert.equal([after(900, short), after(900, stream)], ['open', 'open']);
+  assert.is(call('/t.S/Double', messageOf(1)).status, '0', 'other calls do not wait');
+  assert.equal([after(null, short), after(null, stream)], ['2 0', '1 open']);
+  leaderlessMillis = 1100;
+  const refused = '14 etcdserver: no leader';
+  assert.is(after(1100, begin('/t.S/Double', frameFlag.endStream)), refused);
+  assert.equal([after(2900, stream), after(3100, stream)], ['open', refused]);
+  leaderlessMillis = null;
 });
 
 test.run();

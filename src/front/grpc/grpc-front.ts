@@ -14,7 +14,6 @@ import type { Log } from '../../base/log.js';
 import type { Meters, MethodName } from '../../base/meters.js';
 import type { Usage } from '../../base/usage.js';
 import { GrpcCalls, type GrpcOptions, isGrpc } from '../../grpc/grpc-calls.js';
-import { statusCode } from '../../grpc/grpc-status.js';
 import type { ClientPath, Method } from '../../grpc/methods.js';
 import type { HeaderList } from '../../http2/hpack.js';
 import {
@@ -37,13 +36,6 @@ const tickMillis = 100;
 
 /** A new or JSON connection is closed after this time without data, milliseconds. */
 const silentMillisMax = 30_000;
-
-/** Clients that ask for it (`hasleader`) are disconnected from a server that has had no leader for
- * this time, milliseconds. It is etcd's. */
-const leaderlessMillisMax = 3000;
-
-/** Only etcd's clients ask for that. They compare the text. */
-const noLeader = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
 
 /** While more bytes wait for a client, we do not read from it. */
 const unreadBytesMax = 1024 * 1024;
@@ -96,7 +88,9 @@ export class GrpcFront implements Front {
     const methodAt = (path: string): Method | undefined => this.#served?.methods.get(path);
     const raised = (deps.requestBytesMax ?? 0) + additionalBytes;
     const messageBytesMax = Math.max(messageBytesDefault, raised);
-    this.#options = { methodAt, messageBytesMax, gunzip };
+    const leaderlessMillis = (): number | null =>
+      this.#served?.replica.leaderless()?.millis ?? null;
+    this.#options = { methodAt, leaderlessMillis, messageBytesMax, gunzip };
     const gateway: JsonGatewayDeps = {
       apis: () => this.#served?.apis ?? [],
       methodAt,
@@ -203,11 +197,7 @@ export class GrpcFront implements Front {
     if (this.#timer !== null || this.#connections.size === 0) return;
     this.#timer = this.#deps.clock.after(tickMillis, () => {
       this.#timer = null;
-      const leaderlessMillis = this.#served?.replica.leaderless()?.millis ?? 0;
-      for (const connection of this.#connections) {
-        connection.tick(tickMillis);
-        if (leaderlessMillis > leaderlessMillisMax) connection.lostLeader();
-      }
+      for (const connection of this.#connections) connection.tick(tickMillis);
       this.#tick();
     });
   }
@@ -260,10 +250,6 @@ class GrpcConnection {
       this.#log.error({ error: (error as Error).stack }, 'a request could not be answered');
       this.#socket.destroy();
     }
-  }
-
-  lostLeader(): void {
-    this.#calls.lostLeader(noLeader);
   }
 
   tick(elapsedMillis: number): void {
