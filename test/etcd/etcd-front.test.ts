@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as messages from '../../src/front/etcd/etcd-messages.js';
-import type { Writable } from '../../src/grpc/protobuf.js';
+import type { Fields, MessageType, Writable } from '../../src/grpc/protobuf.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { EtcdClient } from './etcd-client.js';
@@ -237,6 +237,23 @@ test('a watch sends each revision as a whole, and ends when its start was compac
   call.close();
 });
 
+test('revisions from the past share a response, unless they are large', async ({ client }) => {
+  const key = bytes('past');
+  const revisions: (number | undefined)[] = [];
+  for (const length of [1, 2, 400_000, 400_000, 3]) {
+    const written = await client.call('KV/Put', put, { key, value: new Uint8Array(length) });
+    revisions.push(written.messages[0]?.header?.revision);
+  }
+  const call = client.open('Watch/Watch', watch);
+  call.send({ create_request: { key, start_revision: revisions[0] ?? 0 } });
+  await call.next();
+  const first = await call.next();
+  const inFirst = first?.events.map(({ kv }) => kv?.mod_revision);
+  assert.equal([inFirst, first?.header?.revision], [revisions.slice(0, 3), revisions[2]]);
+  assert.is((await call.next())?.events[0]?.kv?.mod_revision, revisions[3]);
+  call.close();
+});
+
 test('progress is reported only when all watches have begun', async ({ client }) => {
   const write = async (): Promise<number> => {
     const { messages: answers } = await client.call('KV/Put', put, { key: bytes('other') });
@@ -336,6 +353,45 @@ test('a lock is passed on when its holder releases it', async ({ client }) => {
   assert.not.equal((await second).messages[0]?.key, first);
 });
 
+test('an observer gets each value of a leader, and then the next leader', async ({ client }) => {
+  const name = bytes('vote');
+  const ask = <Q extends Fields, R extends Fields>(
+    method: string,
+    types: readonly [MessageType<Q>, MessageType<R>],
+    request: Writable<Q>,
+  ) => client.call(`Election/${method}`, types, request, 'v3electionpb');
+  const campaign = (value: string) =>
+    ask('Campaign', [messages.CampaignRequest, messages.CampaignResponse], {
+      name,
+      value: bytes(value),
+    });
+  const leaderTypes = [messages.LeaderRequest, messages.LeaderResponse] as const;
+  const observe = client.open('Election/Observe', leaderTypes, {
+    isUnary: true,
+    name: 'v3electionpb',
+  });
+  observe.send({ name });
+  const observed = async (): Promise<string> => textOf((await observe.next())?.kv?.value);
+  const { leader = {} } = (await campaign('ann')).messages[0] ?? {};
+  assert.is(await observed(), 'ann');
+  // The next leader writes its key before the last value of the first one.
+  const queue = client.open('Watch/Watch', watch);
+  queue.send({ create_request: { key: bytes('vote/'), range_end: bytes('vote0') } });
+  await queue.next();
+  const second = campaign('bob');
+  await queue.next();
+  const proclaim = [messages.ProclaimRequest, messages.HeaderOnly] as const;
+  await Promise.all(
+    [...'123'].map((text) => ask('Proclaim', proclaim, { leader, value: bytes(text) })),
+  );
+  assert.is((await ask('Proclaim', proclaim, {})).error, '"leader" field must be provided');
+  await ask('Resign', [messages.ResignRequest, messages.HeaderOnly], { leader });
+  await second;
+  for (const value of ['1', '2', '3', 'bob']) assert.is(await observed(), value);
+  assert.is(textOf((await ask('Leader', leaderTypes, { name })).messages[0]?.kv?.value), 'bob');
+  for (const call of [observe, queue]) call.close();
+});
+
 interface JsonAnswer {
   readonly status: number | undefined;
   readonly body: string;
@@ -377,6 +433,21 @@ test('the JSON gateway answers curl, and no page of another origin', async ({ ad
   }
   // The address of an image in a page: browsers send no Origin with it.
   assert.is((await fetch(`http://${address}/v3/lease/grant`)).status, 501);
+});
+
+test('JSON may have numbers of 64 bits, and several requests for a stream', async ({ address }) => {
+  const post = async (path: string, body: string): Promise<string> =>
+    (await fetch(`http://${address}/v3/${path}?text`, { method: 'POST', body })).text();
+  const id = '7587869753155676423';
+  assert.match(await post('lease/grant', `{"TTL":60,"ID":${id}}`), `"ID":"${id}"`);
+  const value = `\\"}{ ${id}\\\\`;
+  await post('kv/put', `{"key":"odd","value":"${value}","lease":${id}}`);
+  assert.match(await post('kv/range', '{"key":"odd"}\n'), `"value":"${value}","lease":"${id}"`);
+  const renewed = await post('lease/keepalive', `{"ID":${id}}\n{"ID":5}`);
+  assert.equal(renewed.match(/"ID".*?}/g), [`"ID":"${id}","TTL":"60"}`, '"ID":"5"}']);
+  for (const body of ['{"key":"a"}{"key":"b"}', '{"key":"a"} x', '{"key":"a', '}{', ' ']) {
+    assert.match(await post('kv/range', body), '"code":3', body);
+  }
 });
 
 test.run();

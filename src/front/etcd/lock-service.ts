@@ -12,7 +12,9 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
+import type { Writable } from '../../grpc/protobuf.js';
 import { type Order, wholeRange } from '../../machine/commands/built-commands.js';
+import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type {
   Compare,
@@ -23,6 +25,7 @@ import type {
   TxnResult,
 } from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
+import type { WatchRow } from '../../wire/client/client-messages.js';
 import { replyOf } from '../grpc/api.js';
 import { LockTurn, type Place } from '../grpc/lock-turn.js';
 import type { EtcdContext } from './etcd-context.js';
@@ -43,6 +46,9 @@ import { keyValue } from './key-requests.js';
 
 /** Time to live of the lease for a client that brings none, milliseconds. */
 const sessionMillis = 60_000;
+
+/** While this many bytes wait for an observer, further values stay in the store. */
+const observedBytesMax = 256 * 1024;
 
 const noLeader: GrpcError = { code: statusCode.unknown, message: 'election: no leader' };
 const notLeader: GrpcError = { code: statusCode.unknown, message: 'election: not leader' };
@@ -169,14 +175,9 @@ function read<R>(
   call: Call<R>,
   op: RangeOp,
   done: (keys: readonly KeyValue[], revision: number) => void,
-  failed: () => void = () => undefined,
 ): void {
   replica.readKeys(op, 'linearizable', (outcome) => {
-    if (!outcome.ok) {
-      call.fail(etcdError(outcome.error));
-      failed();
-      return;
-    }
+    if (!outcome.ok) return call.fail(etcdError(outcome.error));
     const { result, revision } = outcome.value;
     assert(result.kind === 'range', 'a range has a result of its kind');
     done(result.keys, revision);
@@ -255,58 +256,60 @@ class Turn<R> {
 /** Sends a client each new leader, and each value that a leader proclaims. */
 class Observer {
   readonly #context: EtcdContext;
-  readonly #call: Call<{ readonly header?: object; readonly kv?: object }>;
+  readonly #call: Call<Writable<typeof LeaderResponse.fields>>;
   readonly #name: Uint8Array;
   readonly #watches: ClientWatches;
-  /** The mod revision of the last leader that was sent. */
-  #reported = 0;
-  #isReading = false;
-  #hasChanged = false;
+  /** Null: there is no leader, so the next key that is put belongs to one. */
+  #leader: Uint8Array | null = null;
 
   constructor(
     context: EtcdContext,
-    call: Call<{ readonly header?: object; readonly kv?: object }>,
+    call: Call<Writable<typeof LeaderResponse.fields>>,
     name: Uint8Array,
   ) {
     this.#context = context;
     this.#call = call;
     this.#name = name;
     this.#watches = context.replica.watches({
-      mayReport: () => true,
-      reported: () => this.#look(),
-      ended: (_id, error) => call.fail(etcdError(error)),
+      mayReport: () => call.queuedBytes < observedBytesMax,
+      reported: (_id, { rows }) => this.#changed(rows),
+      ended: () => this.#look(),
     });
-    const { revision } = context.replica;
-    const credit = Number.MAX_SAFE_INTEGER;
-    const request = {
-      ...queueOf(name),
-      revision: revision + 1,
-      only: null,
-      previous: false,
-      credit,
-    };
-    const error = this.#watches.watch(0, request);
-    if (error === null) this.#look();
-    else call.fail(etcdError(error));
+    call.onDrained(() => this.#watches.drained());
+    this.#look();
   }
 
   stop(): void {
     this.#watches.stop();
   }
 
+  /** Reads who leads, and watches the queue from there on. */
   #look(): void {
-    this.#hasChanged = true;
-    if (this.#isReading) return;
-    this.#isReading = true;
-    this.#hasChanged = false;
-    const done = ([first]: readonly KeyValue[], revision: number): void => {
-      this.#isReading = false;
-      if (first !== undefined && first.modRevision > this.#reported) {
-        this.#reported = first.modRevision;
-        this.#call.send({ header: this.#context.header(revision), kv: keyValue(first) });
-      }
-      if (this.#hasChanged) this.#look();
-    };
-    read(this.#context, this.#call, firstOf(this.#name), done, () => this.stop());
+    this.stop();
+    read(this.#context, this.#call, firstOf(this.#name), ([first], revision) => {
+      if (this.#call.isOver) return;
+      this.#leader = null;
+      if (first !== undefined) this.#send(first, revision);
+      const all = { only: null, previous: false, credit: Number.MAX_SAFE_INTEGER };
+      const error = this.#watches.watch(0, {
+        ...queueOf(this.#name),
+        ...all,
+        revision: revision + 1,
+      });
+      if (error !== null) this.#call.fail(etcdError(error));
+    });
+  }
+
+  #changed(rows: readonly WatchRow[]): void {
+    for (const { kind, pair } of rows) {
+      if (this.#leader !== null && compareBytes(pair.key, this.#leader) !== 0) continue;
+      if (kind === 'delete') return this.#look();
+      this.#send(pair, pair.modRevision);
+    }
+  }
+
+  #send(leader: KeyValue, revision: number): void {
+    this.#leader = leader.key;
+    this.#call.send({ header: this.#context.header(revision), kv: keyValue(leader) });
   }
 }

@@ -24,8 +24,8 @@ import {
   WatchResponse,
 } from './etcd-messages.js';
 import { keyRange, keyValue } from './key-requests.js';
+import { type Response, WatchResponses } from './watch-responses.js';
 
-type Response = Writable<typeof WatchResponse.fields>;
 type Change = {
   -readonly [K in keyof Writable<typeof Event.fields>]: Writable<typeof Event.fields>[K];
 };
@@ -62,6 +62,7 @@ export function watchService(context: EtcdContext): Service {
 class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #context: EtcdContext;
   readonly #call: Call<Response>;
+  readonly #responses: WatchResponses;
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
   readonly #stopChecks: () => void;
@@ -73,6 +74,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   constructor(context: EtcdContext, call: Call<Response>) {
     this.#context = context;
     this.#call = call;
+    this.#responses = new WatchResponses(call, context.clock);
     this.#watches = context.replica.watches({
       mayReport: () => this.#mayReport(),
       reported: (id, changes) => this.#changed(id, changes),
@@ -105,7 +107,12 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       this.#watches.cancel(id);
       // Without a revision, because the watch may have been behind.
       const header = this.#context.header(0);
-      this.#call.send({ header, watch_id: id, canceled: true, cancel_reason: reasonOf(denial) });
+      this.#responses.send({
+        header,
+        watch_id: id,
+        canceled: true,
+        cancel_reason: reasonOf(denial),
+      });
     }
   }
 
@@ -126,7 +133,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     watch.changes = more ? events.splice(-1) : [];
     if (events.length === 0 && more) return;
     const header = this.#context.header(revision);
-    this.#call.send({ header, watch_id: id, events, fragment: more });
+    if (revision <= watch.createdAt && !more) this.#responses.join(id, header, events);
+    else this.#responses.send({ header, watch_id: id, events, fragment: more });
   }
 
   /** The changes that the watch needs were compacted. */
@@ -136,7 +144,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     // Without a revision, because nothing was sent up to one.
     const header = this.#context.header(0);
     const compact_revision = error.expected ?? 0;
-    this.#call.send({ header, watch_id: id, canceled: true, compact_revision });
+    this.#responses.send({ header, watch_id: id, canceled: true, compact_revision });
   }
 
   /** A watch from now on must begin behind all that its client has written here. */
@@ -162,7 +170,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const header = this.#context.header(revision);
     const refuse = (cancel_reason: string): void => {
       const outcome = { created: true, canceled: true, cancel_reason };
-      this.#call.send({ header, watch_id: noWatch, ...outcome });
+      this.#responses.send({ header, watch_id: noWatch, ...outcome });
     };
     if (request.start_revision < 0) {
       refuse(etcdErrors.compacted.message);
@@ -210,7 +218,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       changes: [],
       isQuiet: true,
     });
-    this.#call.send({ header, watch_id: id, created: true });
+    this.#responses.send({ header, watch_id: id, created: true });
     if (request.progress_notify && this.#progressTimer === null) this.#reportLater();
   }
 
@@ -226,14 +234,14 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #cancel(id: number): void {
     if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return;
     this.#watches.cancel(id);
-    this.#call.send({ header: this.#context.header(), watch_id: id, canceled: true });
+    this.#responses.send({ header: this.#context.header(), watch_id: id, canceled: true });
   }
 
   /** Answers if all watches are up to date. Otherwise the client asks again. */
   #progress(): void {
     const { revision, isUpToDate } = this.#position();
     if (this.#byId.size === 0 || ![...this.#byId].every(isUpToDate)) return;
-    this.#call.send({ header: this.#context.header(revision), watch_id: noWatch });
+    this.#responses.send({ header: this.#context.header(revision), watch_id: noWatch });
   }
 
   /** Regularly reports the progress to watches that have asked for it, unless they get events. */
@@ -245,7 +253,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       const mayReport = this.#mayReport();
       for (const [id, watch] of this.#byId) {
         const isDue = watch.request.progress_notify && watch.isQuiet && mayReport;
-        if (isDue && isUpToDate([id, watch])) this.#call.send({ header, watch_id: id });
+        if (isDue && isUpToDate([id, watch])) this.#responses.send({ header, watch_id: id });
         watch.isQuiet = true;
       }
       if (!this.#call.isOver) this.#reportLater();

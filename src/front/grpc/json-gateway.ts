@@ -1,7 +1,7 @@
 /**
  * Serves gRPC methods as JSON over HTTP/1.1, like etcd's gateway: each method is a POST to a path
- * of its own, such as `/v3/kv/range`. Responses of a stream are lines of `{"result":…}`. With
- * `?text` after the path, bytes are UTF-8 text instead of base64.
+ * of its own, such as `/v3/kv/range`. The body of a stream may have several requests. Its responses
+ * are lines of `{"result":…}`. With `?text` after the path, bytes are UTF-8 text instead of base64.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -11,7 +11,7 @@ import type { Call, ClientPath, Method } from '../../grpc/methods.js';
 import { ProtobufError } from '../../grpc/protobuf.js';
 import { foreignPageFault } from '../base/foreign-page.js';
 import type { Api } from './api.js';
-import { fromJson, type Json, type JsonStyle, toJson } from './json-messages.js';
+import { fromJson, type Json, type JsonStyle, jsonValues, toJson } from './json-messages.js';
 
 /** Most bytes of an answer that is put together from parts. */
 const partsBytesMax = 512 * 1024 * 1024;
@@ -95,7 +95,8 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   const style = { bytesAs, isStrict: api.isStrict } as const;
   const call = new JsonCall(exchange, method, style);
   try {
-    serve(method, fromJson(method.request, JSON.parse(body || '{}'), style) as never, call);
+    const requests = jsonValues(body || '{}').map((json) => fromJson(method.request, json, style));
+    serve(method, requests as never[], call);
   } catch (error) {
     if (error instanceof GrpcFailure) call.fail(error.error);
     else if (error instanceof ProtobufError || error instanceof SyntaxError) {
@@ -104,15 +105,18 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   }
 }
 
-function serve(method: Method, message: never, call: JsonCall): void {
+function serve(method: Method, requests: readonly never[], call: JsonCall): void {
   if ('handle' in method) {
-    method.handle(message, call);
+    if (requests.length > 1) throw new ProtobufError('this call has only one request');
+    method.handle(requests[0] as never, call);
     return;
   }
   const receiver = method.open(call);
   call.onCancelled(() => receiver.cancelled());
-  receiver.message(message);
-  receiver.ended();
+  call.deliver([
+    ...requests.map((request) => () => receiver.message(request)),
+    () => receiver.ended(),
+  ]);
 }
 
 async function bodyOf(request: IncomingMessage, bytesMax: number): Promise<string | null> {
@@ -156,6 +160,9 @@ class JsonCall implements Call<never> {
   /** The beginning of the coming reply: one open list, in parts. */
   readonly #parts: Buffer[] = [];
   #partsBytes = 0;
+  /** See `deliver`. The next one is the last. */
+  #steps: (() => void)[] = [];
+  #isPaused = false;
   /** Counts the end of the call; null: that is done. */
   #counted: ((code: number) => void) | null;
 
@@ -196,8 +203,16 @@ class JsonCall implements Call<never> {
     this.#left = then;
   }
 
-  /** A request has only one message. */
-  setPaused(): void {}
+  /** Passes the requests of a stream and their end to the method, whenever it is not paused. */
+  deliver(steps: readonly (() => void)[]): void {
+    this.#steps = steps.toReversed();
+    this.setPaused(false);
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    while (!this.#isPaused && !this.isOver && this.#steps.length > 0) this.#steps.pop()?.();
+  }
 
   send(message: never): void {
     const text = this.#text(message);

@@ -54,6 +54,45 @@ function valueToJson(
   }
 }
 
+/** Most values in one text. */
+const valuesMax = 1000;
+
+/**
+ * Parses objects that follow each other. Long whole numbers become strings, because `JSON.parse`
+ * would round them, and etcd's clients send ids of 64 bits as numbers.
+ * @throws SyntaxError
+ */
+export function jsonValues(text: string): readonly unknown[] {
+  const values: unknown[] = [];
+  const tokens = /[{}"]|-?\d[\d.eE+-]*/g;
+  let [part, copied, depth] = ['', 0, 0];
+  for (let found = tokens.exec(text); found !== null; found = tokens.exec(text)) {
+    const [token] = found;
+    if (token === '"') tokens.lastIndex = endOfString(text, tokens.lastIndex);
+    else if (token === '{') depth += 1;
+    else if (token === '}' && --depth === 0) {
+      values.push(JSON.parse(part + text.slice(copied, tokens.lastIndex)));
+      [part, copied] = ['', tokens.lastIndex];
+      if (values.length > valuesMax) throw new SyntaxError(`more than ${valuesMax} requests`);
+    } else if (/^-?[1-9]\d{15,19}$/.test(token)) {
+      part += `${text.slice(copied, found.index)}"${token}"`;
+      copied = tokens.lastIndex;
+    }
+  }
+  const rest = part + text.slice(copied);
+  return values.length > 0 && rest.trim() === '' ? values : [...values, JSON.parse(rest)];
+}
+
+/** The position behind the string whose characters begin at `from`. */
+function endOfString(text: string, from: number): number {
+  const marks = /"|\\./gs;
+  marks.lastIndex = from;
+  for (let found = marks.exec(text); found !== null; found = marks.exec(text)) {
+    if (found[0] === '"') return marks.lastIndex;
+  }
+  return text.length;
+}
+
 /** Reads a message from JSON. @throws ProtobufError */
 export function fromJson(type: MessageType, json: unknown, style: JsonStyle): Json {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
