@@ -150,6 +150,8 @@ export interface ReplicaDetails {
   /** How many there are. */
   readonly keys: number;
   readonly streams: number;
+  /** Watches of keys at this server. */
+  readonly watches: number;
   /** The other members. */
   readonly peers: readonly {
     readonly memberId: MemberId;

@@ -12,8 +12,9 @@ export function detailsOf(
   member: Member | null,
   gossip: Pick<Gossip, 'suspectedBy'>,
   transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>,
+  watches: number,
 ): ReplicaDetails {
-  if (member === null) return { keys: 0, streams: 0, peers: [] };
+  if (member === null) return { keys: 0, streams: 0, watches, peers: [] };
   const { members } = member.core.status().configuration;
   const peers = members
     .filter(({ peerId }) => peerId !== transport.self)
@@ -23,5 +24,5 @@ export function detailsOf(
       roundTripMillis: transport.isLinked(peerId) ? transport.roundTripMillis(peerId) : null,
       suspectedBy: gossip.suspectedBy(peerId),
     }));
-  return { keys: member.machine.keyCount, streams: member.machine.streamCount, peers };
+  return { keys: member.machine.keyCount, streams: member.machine.streamCount, watches, peers };
 }

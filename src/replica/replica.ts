@@ -551,7 +551,8 @@ export class Replica implements ReplicaApi, UsageSource {
     return { ...status, ...(backup && { backup }), self: { ...status.self, ...run } };
   }
 
-  readonly details = () => detailsOf(this.#member, this.#gossip, this.#deps.transport);
+  readonly details = () =>
+    detailsOf(this.#member, this.#gossip, this.#deps.transport, this.#news.watchCount);
 
   get isEarly(): boolean {
     return this.#formation?.isEarly === true;

@@ -334,7 +334,12 @@ export class MemoryCluster implements ClientDialer {
       usages: () => [],
       znodes: machine.znodes,
       isStateFull: false,
-      details: () => ({ keys: machine.keyCount, streams: machine.streamCount, peers: [] }),
+      details: () => ({
+        keys: machine.keyCount,
+        streams: machine.streamCount,
+        watches: 0,
+        peers: [],
+      }),
       get revision() {
         return machine.revision;
       },

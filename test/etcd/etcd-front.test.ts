@@ -160,6 +160,12 @@ test('an alarm stops writes until it is cleared, and Status reports it', async (
     await post('maintenance/alarm', { action: 'ACTIVATE', ...raised });
     assert.equal((await post('maintenance/alarm')).alarms, [raised]);
     assert.match((await post('maintenance/status')).errors[0], `alarm:${alarm}`);
+    const page = async (path: string) => (await fetch(`http://${address}/${path}`)).text();
+    assert.match(await page('health'), `"health":"false","reason":"ALARM ${alarm}"`);
+    assert.match(await page(`health?exclude=${alarm}`), '"health":"true"');
+    assert.match(await page('readyz'), alarm === 'CORRUPT' ? '[-]data_corruption failed' : /^ok/);
+    assert.is(await page('readyz?exclude=data_corruption'), 'ok\n');
+    assert.is(await page('livez/serializable_read?verbose'), '[+]serializable_read ok\nok\n');
     assert.is(
       (await client.call('KV/Put', put, { key: bytes('a') })).error,
       `etcdserver: ${error}`,
@@ -251,6 +257,26 @@ test('revisions from the past share a response, unless they are large', async ({
   const inFirst = first?.events.map(({ kv }) => kv?.mod_revision);
   assert.equal([inFirst, first?.header?.revision], [revisions.slice(0, 3), revisions[2]]);
   assert.is((await call.next())?.events[0]?.kv?.mod_revision, revisions[3]);
+  call.close();
+});
+
+test('a new watch is up to date at once, and is counted until it ends', async ({
+  client,
+  address,
+}) => {
+  const count = async (): Promise<number> => {
+    const text = await (await fetch(`http://${address}/metrics`)).text();
+    return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(text)?.[1]);
+  };
+  const call = client.open('Watch/Watch', watch);
+  call.send({ create_request: { key: bytes('new') } });
+  call.send({ progress_request: {} });
+  await call.next();
+  assert.is((await call.next())?.watch_id, -1);
+  assert.is(await count(), 1);
+  call.send({ cancel_request: { watch_id: 0 } });
+  await call.next();
+  assert.is(await count(), 0);
   call.close();
 });
 

@@ -151,6 +151,8 @@ test('a server that is cut off ends its follows, and reports that it is not read
   const [error] = await within(30_000, 'the follow ends', once(follow, 'error'));
   assert.is(failureText(error), 'UNAVAILABLE NO_LEADER');
   assert.is((await fetch(`http://${last.address}/readyz`)).status, 503);
+  assert.is((await fetch(`http://${last.address}/health`)).status, 503);
+  assert.is((await fetch(`http://${last.address}/health?serializable=true`)).status, 200);
   client.close();
   await Promise.all([leader.start(), follower.start()]);
 });
@@ -207,7 +209,11 @@ test('a dead member is replaced as in etcd: remove, add, start, promote', async 
   members.push(added);
   await added.start('existing');
   await until('a learner', async () => (await listAt(leader)) === expectedList(added));
-  await until('a promotion', async () => (await change('promote', { ID })).code === undefined);
+  await until('its status', async () => (await added.post('/v3/maintenance/status')).isLearner);
+  await until('a promotion', async () => {
+    const answer = await change('promote', { ID });
+    return answer.header !== undefined && answer.members.length === 3;
+  });
   assert.match((await change('promote', { ID })).message, /can only promote a learner member$/);
   assert.equal([await listAt(added), await idOf(added)], [expectedList(), ID]);
 });

@@ -2,18 +2,18 @@
  * etcd's v3 API: its services, their paths as JSON, and its pages for health checks.
  */
 
-import type { ReplicaApi } from '../../replica/api.js';
-import { type Api, type Backend, isServing, type Page } from '../grpc/api.js';
+import type { Api, Backend } from '../grpc/api.js';
 import { guarded } from '../grpc/guarded-calls.js';
 import { authService } from './auth-service.js';
 import { clusterService } from './cluster-service.js';
 import { EtcdContext, type EtcdOptions } from './etcd-context.js';
 import { etcdError } from './etcd-errors.js';
+import { etcdPages } from './etcd-pages.js';
 import { etcdRules } from './etcd-rules.js';
 import { kvService } from './kv-service.js';
 import { leaseService } from './lease-service.js';
 import { electionService, lockService } from './lock-service.js';
-import { etcdVersion, maintenanceService } from './maintenance-service.js';
+import { maintenanceService } from './maintenance-service.js';
 import { watchService } from './watch-service.js';
 
 /** Methods by the last parts of their paths. Source: etcd's file `rpc.proto`. */
@@ -93,19 +93,6 @@ export function etcdApi(backend: Backend, options: EtcdOptions): Api {
     ),
     jsonPaths: Object.fromEntries(jsonPaths),
     isStrict: false,
-    pages: pagesOf(backend.replica),
-  };
-}
-
-function pagesOf(replica: ReplicaApi): Readonly<Record<string, () => Page>> {
-  return {
-    '/version': () => ({ status: 200, body: { etcdserver: etcdVersion, etcdcluster: '3.6.0' } }),
-    '/livez': () => ({ status: 200, body: 'ok' }),
-    '/readyz': () =>
-      isServing(replica) ? { status: 200, body: 'ok' } : { status: 503, body: 'no leader' },
-    '/health': () =>
-      isServing(replica)
-        ? { status: 200, body: { health: 'true', reason: '' } }
-        : { status: 503, body: { health: 'false', reason: 'RAFT NO LEADER' } },
+    pages: etcdPages(context),
   };
 }

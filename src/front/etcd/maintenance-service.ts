@@ -146,7 +146,7 @@ function alarm(
 
 /** The alarms of operators, and those that end with their cause: of members with a full disk, and
  * of this one if its state has reached a limit. */
-function alarmsOf({ replica, options, state }: EtcdContext): readonly Alarm[] {
+export function alarmsOf({ replica, options, state }: EtcdContext): readonly Alarm[] {
   const { peerId } = replica.status().self;
   const limits = replica.usages().filter(({ name }) => name.startsWith('state'));
   const isFull = limits.some(({ used, limit }) => used >= limit);

@@ -69,6 +69,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   /** Watches that a compaction has ended. As in etcd, their ids are in use until a cancel. */
   readonly #lostIds = new Set<number>();
   #nextId = 0;
+  #looksAgain = false;
   #progressTimer: Timer | null = null;
 
   constructor(context: EtcdContext, call: Call<Response>) {
@@ -238,10 +239,19 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   /** Answers if all watches are up to date. Otherwise the client asks again. */
-  #progress(): void {
+  #progress(isFirstLook = true): void {
     const { revision, isUpToDate } = this.#position();
-    if (this.#byId.size === 0 || ![...this.#byId].every(isUpToDate)) return;
-    this.#responses.send({ header: this.#context.header(revision), watch_id: noWatch });
+    if (this.#byId.size === 0) return;
+    if ([...this.#byId].every(isUpToDate)) {
+      this.#responses.send({ header: this.#context.header(revision), watch_id: noWatch });
+    } else if (isFirstLook && !this.#looksAgain) {
+      // A new watch is up to date at once in etcd, but here only at the end of this turn.
+      this.#looksAgain = true;
+      this.#context.clock.afterTurn(() => {
+        this.#looksAgain = false;
+        if (!this.#call.isOver) this.#progress(false);
+      });
+    }
   }
 
   /** Regularly reports the progress to watches that have asked for it, unless they get events. */

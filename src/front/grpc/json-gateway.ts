@@ -59,7 +59,8 @@ interface Exchange {
 /** Answers one request. */
 export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Promise<void> {
   const { request, response } = exchange;
-  const [path = '', query] = (request.url ?? '').split('?');
+  const [path = '', search] = (request.url ?? '').split('?');
+  const query = new URLSearchParams(search);
   const fault = foreignPageFault(request.headers, deps.hostNames);
   if (fault !== null) {
     sendError(response, { code: statusCode.permissionDenied, message: fault });
@@ -67,7 +68,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   }
   // Paths begin with a slash, so they never find a property that all objects have.
   const api = deps.apis().find(({ jsonPaths, pages }) => jsonPaths[path] ?? pages?.[path]);
-  const page = api?.pages?.[path]?.();
+  const page = api?.pages?.[path]?.(query);
   if (page !== undefined) {
     send(response, page.status, page.body);
     return;
@@ -91,7 +92,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   // The answer may take long, and a stream may be silent. Afterwards the server sets its time limit
   // for idle connections again.
   request.socket.setTimeout(0);
-  const bytesAs = new URLSearchParams(query).has('text') ? 'utf8' : 'base64';
+  const bytesAs = query.has('text') ? 'utf8' : 'base64';
   const style = { bytesAs, isStrict: api.isStrict } as const;
   const call = new JsonCall(exchange, method, style);
   try {

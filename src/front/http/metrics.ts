@@ -190,6 +190,7 @@ function addEtcd(page: Exposition, values: MetricValues): void {
     server_proposals_applied_total: [same('applied_index'), status.appliedIndex],
     server_proposals_pending: ['Writes that wait for an answer', usage('requests')?.used ?? 0],
     debugging_mvcc_keys_total: [same('keys'), details.keys],
+    debugging_mvcc_watcher_total: ['Watches of keys at this server', details.watches],
     debugging_mvcc_current_revision: [same('revision'), values.revision],
   };
   for (const [name, [help, value]] of Object.entries(gauges))

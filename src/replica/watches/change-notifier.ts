@@ -39,6 +39,10 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     return this.#keys.of(listener);
   }
 
+  get watchCount(): number {
+    return this.#keys.count;
+  }
+
   onApplied(applied: CommandListener): () => void {
     this.#commands.add(applied);
     return () => void this.#commands.delete(applied);

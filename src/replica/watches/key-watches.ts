@@ -37,6 +37,8 @@ export interface KeyWatchesDeps {
 
 /** The key watches of one server. */
 export class KeyWatches {
+  /** How many watches there are. */
+  count = 0;
   readonly #deps: KeyWatchesDeps;
   #live = new WatcherGroup(1);
   /** The present catch-up group, and the watches that wait for the next one. */
@@ -86,6 +88,7 @@ export class KeyWatches {
 
   /** Removes a watch for good. */
   end(watch: KeyWatch): void {
+    this.count -= 1;
     const { place } = watch;
     if (place instanceof WatcherGroup) place.remove(watch);
     watch.place = 'over';
@@ -189,7 +192,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
       mayReport: () => listener.mayReport(),
       reported: (id, changes) => listener.reported(id, changes),
       ended: (id, why) => {
-        this.#watches.delete(id);
+        if (this.#watches.delete(id)) all.count -= 1;
         listener.ended(id, why);
       },
     };
@@ -209,6 +212,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
     }
     const watch = new KeyWatch(id, this, request);
     this.#watches.set(id, watch);
+    this.#all.count += 1;
     this.#all.goOn(watch);
     return null;
   }
