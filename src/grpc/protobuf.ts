@@ -21,6 +21,8 @@ export interface Field<T> {
   readonly type: (() => MessageType) | null;
   /** Names of the values 0, 1, 2, … of an `enum` field. */
   readonly valueNames?: readonly string[];
+  /** JSON has such a number as it is, and one of 64 bits as a string. */
+  readonly has32Bits?: true;
   readonly isRepeated: boolean;
   /** Value of a missing field. Undefined: the field is optional, and default values are written. */
   readonly initial: T;
@@ -78,6 +80,11 @@ function scalar<T>(kind: Kind, initial: T): (number: number) => Field<T> {
 
 /** `int64` or `uint64`. Beyond 2^53 the number is rounded. */
 export const int = scalar('number', 0);
+
+/** `uint32`. */
+export function uint32(number: number): Field<number> {
+  return { ...int(number), has32Bits: true };
+}
 
 /** `int64` or `uint64` without rounding: a bigint outside ±2^53. */
 export const id = scalar<number | bigint>('id', 0);

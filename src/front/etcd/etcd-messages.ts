@@ -15,6 +15,7 @@ import {
   recursive,
   repeated,
   string,
+  uint32,
   type ValueOf,
   type Writable,
 } from '../../grpc/protobuf.js';
@@ -284,7 +285,7 @@ export const HashKVRequest = new MessageType({ revision: int(1) });
 /** Response of HashKV, and with its first two fields that of Hash. */
 export const HashResponse = new MessageType({
   header,
-  hash: int(2),
+  hash: uint32(2),
   compact_revision: int(3),
   hash_revision: int(4),
 });

@@ -35,14 +35,14 @@ export function toJson(type: MessageType, value: Json, style: JsonStyle): Json {
 }
 
 function valueToJson(
-  { kind, type, valueNames }: Field<unknown>,
+  { kind, type, valueNames, has32Bits }: Field<unknown>,
   value: unknown,
   style: JsonStyle,
 ): unknown {
   switch (kind) {
     case 'number':
     case 'id':
-      return String(value);
+      return has32Bits ? value : String(value);
     case 'bytes':
       return Buffer.from(value as Uint8Array).toString(style.bytesAs);
     case 'enum':
