@@ -47,9 +47,9 @@ const smallReplyBytesMax = 1024;
 /** While more bytes of a call wait for its client, the call receives no more messages. */
 const unreadBytesMax = 1024 * 1024;
 
-/** Calls with the header `hasleader` need a leader. Without one, etcd refuses new calls at once. Here
- * they first wait for an election, so that clients do not notice a failover. Open streams end after
- * the second time, as in etcd. Milliseconds. */
+/** Calls with the header `hasleader` need a leader. Without one, etcd refuses new calls at once.
+ * Here they first wait for an election, so that clients do not notice a failover. Open streams end
+ * after the second time, as in etcd. Milliseconds. */
 const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
 
 /** Only etcd's clients send that header. They compare the text. */

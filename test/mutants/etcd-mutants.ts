@@ -16,7 +16,7 @@ const version = { file: 'etcd/etcd-front.test.ts', test: 'the version is that of
 const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-without-version-page',
-    file: 'src/front/etcd/etcd-api.ts',
+    file: 'src/front/etcd/etcd-pages.ts',
     from: "'/version':",
     to: "'/v3/version':",
     killer: version,
