@@ -121,6 +121,25 @@ const table = [
     node: ['http', 'net'],
     packages: ['prom-client'],
   },
+  // It searches the keys where they are stored: docs/adr/0084.
+  {
+    name: 'front-console',
+    from: 'front/console/',
+    files: [
+      ...front,
+      'machine/commands/byte-text\\.ts',
+      'machine/znodes/',
+      'machine/keys/(?:key-version|value-blocks)\\.ts',
+    ],
+    node: ['crypto', 'http', 'stream', 'stream/promises', 'zlib'],
+  },
+  // The page runs in a browser, and takes only types from the server.
+  {
+    name: 'console',
+    from: 'console/',
+    files: ['front/console/messages\\.ts', 'wire/client/client-messages\\.ts'],
+    packages: ['preact', 'uplot', 'diff'],
+  },
   {
     name: 'front-grpc',
     from: 'front/grpc/',

@@ -80,7 +80,7 @@ endef
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps zookeeper-deps compat compat-deps monitoring-deps clean lab lab-deps deb executable check-kubernetes
+  bench-deps etcd-deps zookeeper-deps compat compat-deps monitoring-deps console-deps screenshots bench-console clean lab lab-deps deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -125,7 +125,7 @@ check-package: build ## Install the package on other versions of Node, and the l
 	code=$$?; rm -rf "$$folder"; exit $$code
 
 soak: ## Run the long suites as a whole, for hours: tests, lab, worlds, mutants, Node versions, …
-	@$(MAKE) monitoring-deps
+	@$(MAKE) monitoring-deps console-deps
 	@SOAK=1 $(MAKE) test JOBS=$(or $(JOBS),2)
 	@$(MAKE) sim COUNT=5000
 	@$(MAKE) mutants
@@ -288,6 +288,19 @@ monitoring-deps: ## Fetch promtool with apt-get; it tests the alert rules
 	  { apt-get download -qq prometheus 2>/dev/null || { apt-get update -qq && apt-get download -qq prometheus; }; } && \
 	  dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb; \
 	else echo "install promtool, or the test of the alert rules is skipped" >&2; fi
+
+console-deps: ## Install Chromium with apt-get; the tests of the console use it
+	@if command -v chromium >/dev/null; then echo "Chromium is installed"; \
+	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
+	  set -- install -y -q --no-install-recommends chromium fonts-inter; \
+	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
+	else echo "install Chromium, or the tests of the console in a browser are skipped" >&2; fi
+
+screenshots: build ## Take the pictures of the console for the README; FOLDER=DIR takes all views there
+	@exec $(NODE_TS) test/console/screenshots.ts $(call quote_each,$(FOLDER))
+
+bench-console: build ## What metrics and readers of the console cost; KEYS CLIENTS ROUNDS SECONDS
+	@exec $(NODE_TS) test/bench/console-cost.ts
 
 compat: build ## Run Kubernetes, Patroni, Traefik and CoreDNS on Quorate; ONLY=patroni runs one
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(call quote_each,$(ONLY))

@@ -6,9 +6,11 @@
  */
 
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { builtinModules } from 'node:module';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, extname, join, resolve } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 
 const program = 'dist/program';
@@ -21,12 +23,13 @@ const { version } = JSON.parse(fs.readFileSync('package.json', 'utf8'));
 const begun = new Date();
 const compiler = 'node_modules/typescript-native/bin/tsc';
 execFileSync(process.execPath, [compiler, '-p', 'src/tsconfig.build.json'], { stdio: 'inherit' });
+const page = await bundleConsole();
 const bundles = await Promise.all([bundleModules(), bundleCommonJs()]);
 const outputs = Object.assign({}, ...bundles.map(({ metafile }) => metafile.outputs));
 fs.rmSync(`${program}/types`, { recursive: true, force: true });
 copyTypes('index.d.ts');
 copyTypesForRequire();
-const lists = listPackages(outputs);
+const lists = listPackages({ ...outputs, ...page });
 leaveOutOldFiles([...Object.keys(outputs), ...lists]);
 // An edit made during the build is newer than this.
 fs.writeFileSync('dist/.built', '');
@@ -36,6 +39,37 @@ fs.utimesSync('dist/.built', begun, begun);
 function bundleModules() {
   const entryPoints = { main: 'dist/cli/main.js', index: 'dist/index.js' };
   return bundle({ entryPoints, outdir: program, format: 'esm', splitting: true, sourcemap: true });
+}
+
+/** Packs the page of the web console into dist/console.json. Returns what it was made from. */
+async function bundleConsole() {
+  const { outputFiles, metafile } = await build({
+    entryPoints: ['main.tsx', 'style.css', 'index.html', 'icon.svg'].map((f) => `src/console/${f}`),
+    loader: { '.html': 'copy', '.svg': 'copy' },
+    outdir: 'dist/console',
+    write: false,
+    bundle: true,
+    minify: true,
+    format: 'esm',
+    metafile: true,
+    logLevel: 'warning',
+  });
+  const types = {
+    '.js': 'text/javascript',
+    '.css': 'text/css',
+    '.html': 'text/html',
+    '.svg': 'image/svg+xml',
+  };
+  const files = outputFiles.map(({ path, contents }) => [
+    path.endsWith('.html') ? '/' : `/console/${basename(path)}`,
+    {
+      type: `${types[extname(path)]}; charset=utf-8`,
+      hash: createHash('sha256').update(contents).digest('hex').slice(0, 16),
+      gzip: gzipSync(contents, { level: 9 }).toString('base64'),
+    },
+  ]);
+  fs.writeFileSync('dist/console.json', JSON.stringify(Object.fromEntries(files)));
+  return metafile.outputs;
 }
 
 /** The library for a `require` that cannot load modules, such as that of Jest. */
@@ -73,6 +107,9 @@ function bundleRequire({ onLoad, onResolve }) {
   );
   onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
     contents: `module.exports = process.getBuiltinModule('${path}');`,
+  }));
+  onLoad({ filter: /[\\/]console-files\.js$/ }, () => ({
+    contents: `export const consoleFiles = () => (${fs.readFileSync('dist/console.json')});`,
   }));
   onLoad({ filter: /[\\/]program-version\.js$/ }, () => ({
     contents: `export const programVersion = () => '${version}';`,

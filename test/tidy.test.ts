@@ -29,8 +29,8 @@ interface Rule {
 const linesMax = 600;
 const columnsMax = 100;
 
-const code = /^(?:src|test|bin)\/.*\.(?:ts|js)$/;
-const sources = /^src\/.*\.ts$/;
+const code = /^(?:src|test|bin)\/.*\.(?:tsx?|js)$/;
+const sources = /^src\/.*\.tsx?$/;
 const everything = /./;
 
 /** The lines of a file that hold `pattern`, as faults. */
@@ -182,7 +182,8 @@ const rules: readonly Rule[] = [
     over: code,
     faults: ({ path }) => {
       const name = path.split('/').at(-1) ?? '';
-      if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.test)?\.(?:ts|js)$/.test(name)) return ['not kebab-case'];
+      if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.test)?\.(?:tsx?|js)$/.test(name))
+        return ['not kebab-case'];
       const isVague = /^(?:utils?|helpers?|common|misc|shared|index)\./.test(name);
       return isVague && path !== 'src/index.ts' ? ['names no noun'] : [];
     },

@@ -11,6 +11,7 @@ import { addCompletion } from './base/completion.js';
 import type { GlobalOptions } from './base/context.js';
 import type { Ending } from './base/faults.js';
 import { addCluster, addPolicy } from './cluster/cluster-options.js';
+import { addConsole } from './cluster/console.js';
 import { addSecret } from './cluster/secret.js';
 import { addFolders, addSnapshot } from './folder/folder-options.js';
 import { addKeys } from './keys/key-options.js';
@@ -57,6 +58,7 @@ function addCommands(program: Command, ending: Ending, stream: string): void {
   addLock(program, ending);
   addCluster(program);
   addPolicy(program);
+  addConsole(program);
   addSecret(program);
   addUsers(program);
   addCert(program);

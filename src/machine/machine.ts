@@ -306,8 +306,8 @@ export class Machine {
     return this.#parts.store.revision;
   }
 
-  /** The changes of keys, for watches. */
-  get keyChanges(): ChangeBook {
+  /** The changes of keys, for watches, and their index, for the console. */
+  get keyChanges(): ChangeBook & Pick<KeyValues, 'tree'> {
     return this.#parts.store;
   }
 

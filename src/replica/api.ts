@@ -152,6 +152,8 @@ export interface ReplicaDetails {
   readonly streams: number;
   /** Watches of keys at this server. */
   readonly watches: number;
+  /** How full the disk of this server is; null: unknown. */
+  readonly diskPercent: number | null;
   /** The other members. */
   readonly peers: readonly {
     readonly memberId: MemberId;
@@ -160,13 +162,22 @@ export interface ReplicaDetails {
     readonly roundTripMillis: number | null;
     /** Names of the first few members that suspect it, or that did before it was declared dead. */
     readonly suspectedBy: readonly string[];
+    readonly diskPercent: number | null;
   }[];
 }
 
 /** What front ends may read of the applied state at once. */
 export type StateView = Pick<
   Machine,
-  'revision' | 'keyChanges' | 'freezeKeys' | 'leases' | 'alarms' | 'listings' | 'policy' | 'auth'
+  | 'revision'
+  | 'keyChanges'
+  | 'freezeKeys'
+  | 'leases'
+  | 'alarms'
+  | 'listings'
+  | 'policy'
+  | 'auth'
+  | 'history'
 >;
 
 /** The replica as front ends see it. */

@@ -12,6 +12,7 @@ import type { ErrorInfo } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import type { Tombstone } from '../machine/snapshot/state-rows.js';
 import type { Missed } from '../membership/bootstrap/first-start.js';
+import type { PlanReport } from '../membership/planner/report.js';
 import { type Configuration, type Index, type MemberId, noMember } from '../raft/types.js';
 import type { PeerId, Transport } from '../transport/api/transport.js';
 import { controlBeyondHost } from '../wire/bytes/beyond-host.js';
@@ -223,7 +224,10 @@ export class Control {
   #carryOut({ core, membership }: Member, request: AdminRequest, answer: Answer): void {
     switch (request.type) {
       case 'plan':
-        return answer({ ok: true, value: { type: 'plan', plan: membership.explain() } });
+        return answer({
+          ok: true,
+          value: { type: 'plan', plan: { ...membership.explain(), lags: lagsOf(core) } },
+        });
       case 'why':
         return answer({ ok: true, value: { type: 'why', why: membership.why(request.name) } });
       case 'transferLeader':
@@ -442,4 +446,12 @@ function findMember({ members }: Configuration, named: string): MemberId | Error
   if (byId !== undefined) return byId.id;
   const names = members.map(({ name }) => name).join(', ');
   return { code: 'NOT_FOUND', message: `no member is named "${named}"; there are ${names}` };
+}
+
+/** A leader has 0 for members that it has not heard from yet: their lag is unknown. */
+function lagsOf(core: Member['core']): NonNullable<PlanReport['lags']> {
+  const { progress, lastIndex } = core.status();
+  return [...progress]
+    .filter(([, { match }]) => match > 0)
+    .map(([memberId, { match }]) => ({ memberId, entries: Math.max(0, lastIndex - match) }));
 }

@@ -10,11 +10,13 @@ import type { Member } from './member.js';
 /** @param member null: this server is in no cluster */
 export function detailsOf(
   member: Member | null,
-  gossip: Pick<Gossip, 'suspectedBy'>,
+  gossip: Pick<Gossip, 'suspectedBy' | 'record'>,
   transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>,
   watches: number,
 ): ReplicaDetails {
-  if (member === null) return { keys: 0, streams: 0, watches, peers: [] };
+  const diskOf = (peerId: string): number | null => gossip.record(peerId)?.diskPercent ?? null;
+  const diskPercent = diskOf(transport.self);
+  if (member === null) return { keys: 0, streams: 0, watches, diskPercent, peers: [] };
   const { members } = member.core.status().configuration;
   const peers = members
     .filter(({ peerId }) => peerId !== transport.self)
@@ -23,6 +25,8 @@ export function detailsOf(
       name,
       roundTripMillis: transport.isLinked(peerId) ? transport.roundTripMillis(peerId) : null,
       suspectedBy: gossip.suspectedBy(peerId),
+      diskPercent: diskOf(peerId),
     }));
-  return { keys: member.machine.keyCount, streams: member.machine.streamCount, watches, peers };
+  const { keyCount: keys, streamCount: streams } = member.machine;
+  return { keys, streams, watches, diskPercent, peers };
 }

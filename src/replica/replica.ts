@@ -396,7 +396,7 @@ export class Replica implements ReplicaApi, UsageSource {
       roleChanged: (role, term, leader) => {
         const name = member().membership.nameOf(leader);
         this.#leaders.changed(leader === noMember ? null : name, term);
-        log.debug({ role, term, leader: name }, 'role changed');
+        log.debug({ role, term, leader: name, hasLeader: leader !== noMember }, 'role changed');
       },
       commandApplied: (reply, entry) => this.#news.commandApplied(reply, entry),
       applied: (index) => this.#applied(index),

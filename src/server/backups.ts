@@ -183,35 +183,46 @@ function timeOf(name: string): number {
   return Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`) || 0;
 }
 
+/** What a server needs to back itself up. */
+export interface BackupSource {
+  readonly log: Log;
+  readonly server: () => Running;
+  readonly secretFile: () => string | null;
+}
+
 /** The scheduled backups of a server; null: none are configured. */
-export function scheduledBackups(
-  config: ServerConfig,
-  { log, server, secretFile }: { log: Log; server: () => Running; secretFile: () => string | null },
-): Backups | null {
+export function scheduledBackups(config: ServerConfig, source: BackupSource): Backups | null {
   const { backupEvery, backupDir, backupKeep, cluster } = config;
   if (backupEvery === null || backupDir === null) return null;
   const plan = { everyMillis: backupEvery, directory: backupDir, keep: backupKeep, cluster };
   return new Backups(plan, {
     clock: nodeClock,
-    log,
-    status: () => server().status(),
-    save: (file, status) => saveByCommand(file, status, targetOf(config, server().addresses)),
+    log: source.log,
+    status: () => source.server().status(),
+    save: (file) => saveByCommand(file, config, source),
   });
+}
 
-  async function saveByCommand(file: string, { clusterId }: ClusterStatus, target: string) {
-    const words = ['snapshot', 'save', file, '--json', '--timeout', '60', '--targets', target];
-    if (clusterId !== null) words.push('--cluster-id', clusterId);
-    const secret = secretFile();
-    if (secret !== null) words.push('--secret-file', secret);
-    const needed = process.memoryUsage.rss();
-    if (process.availableMemory() < needed) {
-      throw new Error(
-        `verifying a backup takes about ${Math.ceil(needed / 2 ** 20)} MiB of memory, which are ` +
-          'not free here: add memory, or run quorate snapshot save on another machine',
-      );
-    }
-    await execute(process.execPath, [...ownProgram, ...words]);
+/** Has another process save and verify a backup of this server. Rejects with one line. */
+export async function saveByCommand(
+  file: string,
+  config: ServerConfig,
+  { server, secretFile }: BackupSource,
+): Promise<void> {
+  const { clusterId } = server().status();
+  const target = targetOf(config, server().addresses);
+  const words = ['snapshot', 'save', file, '--json', '--timeout', '60', '--targets', target];
+  if (clusterId !== null) words.push('--cluster-id', clusterId);
+  const secret = secretFile();
+  if (secret !== null) words.push('--secret-file', secret);
+  const needed = process.memoryUsage.rss();
+  if (process.availableMemory() < needed) {
+    throw new Error(
+      `verifying a backup takes about ${Math.ceil(needed / 2 ** 20)} MiB of memory, which are ` +
+        'not free here: add memory, or run quorate snapshot save on another machine',
+    );
   }
+  await execute(process.execPath, [...ownProgram, ...words]);
 }
 
 interface Running {

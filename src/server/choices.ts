@@ -11,3 +11,6 @@ export const logLevels: readonly string[] = ['error', 'warn', 'info', 'debug'];
 
 /** Text lines for people, or one JSON object a line. */
 export const logFormats: readonly string[] = ['text', 'json'];
+
+/** What the web console may do. */
+export const consoleModes: readonly string[] = ['off', 'read', 'write'];

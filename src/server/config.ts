@@ -24,7 +24,7 @@ import {
   isWildcardHost,
   parseAddress,
 } from '../wire/bytes/addresses.js';
-import { logFormats, logLevels, modes } from './choices.js';
+import { consoleModes, logFormats, logLevels, modes } from './choices.js';
 import { exposureFault } from './process/exposure.js';
 import { readSecretFile } from './secret-file.js';
 
@@ -67,6 +67,8 @@ export interface ServerConfig {
   readonly mdns: boolean;
   /** Address for metrics, health and status over HTTP, open to all. @default null: none */
   readonly metricsListen: { readonly host: string; readonly port: number } | null;
+  /** What the web console may do: off, read or write. @default read */
+  readonly console: string;
   /** More addresses for gRPC and JSON, `host:port`, such as etcd's port 2379. @default none */
   readonly etcdListen: readonly string[];
   /** Host names that HTTP requests may use, besides those in `listen` and `advertise`.
@@ -256,6 +258,7 @@ const settings: readonly Setting[] = [
     fallback: [],
     read: listOf((one) => formatAddress(address(one, etcdPort))),
   },
+  { name: 'console', fallback: 'read', read: oneOf(consoleModes) },
   { name: 'allowHost', fallback: [], read: listOf(text('a host name', /^[\w.-]{1,253}$/)) },
   { name: 'certFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },

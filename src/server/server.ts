@@ -9,11 +9,7 @@ import type { Log } from '../base/log.js';
 import { Meters } from '../base/meters.js';
 import { Rng } from '../base/rng.js';
 import type { Usage } from '../base/usage.js';
-import type { Front } from '../front/base/front.js';
-import { GrpcFront } from '../front/grpc/grpc-front.js';
-import { HttpFront } from '../front/http/http-front.js';
-import { NativeFront } from '../front/native/native-front.js';
-import type { ZooKeeperFront } from '../front/zookeeper/zookeeper-front.js';
+import { Timeline } from '../front/console/timeline.js';
 import { machineVersions } from '../machine/versions.js';
 import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
@@ -29,17 +25,18 @@ import type { Certificates } from '../transport/clients/http-access.js';
 import { createTransport } from '../transport/peers/libp2p-transport.js';
 import { type Address, hostOf, portOf } from '../wire/bytes/addresses.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
-import { nodeLogins } from './auth/node-logins.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
 import { bootstrapAlone, randomHex, sha256 } from './folder/bootstrap.js';
 import { CopyDetector } from './folder/copy-detector.js';
 import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
+import { diskUse } from './folder/disk-use.js';
 import { markRanTwice } from './folder/ran-twice.js';
 import { repairFolder, seedsOf } from './folder/repair.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
-import { apisOf, certificatesOf, hostNamesOf } from './http-settings.js';
+import { createFronts, type Fronts } from './fronts.js';
+import { certificatesOf } from './http-settings.js';
 import { LocalDialer } from './local-dialer.js';
 import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
@@ -49,7 +46,7 @@ import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
 import { stateBounds } from './state-bounds.js';
 import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
-import { createZooKeeperFront, readSaslUsers } from './zookeeper-settings.js';
+import { readSaslUsers } from './zookeeper-settings.js';
 
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
 const ticksPerHeartbeat = 5;
@@ -109,8 +106,10 @@ export interface StartedServer extends Server {
  */
 export async function startServer(
   config: ServerConfig,
-  surroundings: ServerSurroundings,
+  around: ServerSurroundings,
 ): Promise<StartedServer> {
+  const timeline = new Timeline(nodeClock);
+  const surroundings = { ...around, log: timeline.tee(around.log) };
   const certificates = await certificatesOf(config, surroundings.log);
   const saslUsers = readSaslUsers(config);
   const meters = new Meters(nodeClock);
@@ -125,18 +124,12 @@ export async function startServer(
   );
   const { log } = surroundings;
   const sockets = socketsMax(log);
-  const zooKeeper = createZooKeeperFront(config, {
-    clock: nodeClock,
-    log,
-    meters,
-    sockets,
-    saslUsers,
-  });
-  const fronts = createFronts(config, { log, meters, zooKeeper }, () => server.usages());
-  const { http } = fronts;
   const fault = (): string | null => server.fault;
   let { secretFile } = config;
   const own = { log, server: () => server, secretFile: () => secretFile };
+  const usages = (): readonly Usage[] => server.usages();
+  const fronts = createFronts(config, { ...own, meters, timeline, sockets, saslUsers, usages });
+  const { http } = fronts;
   const backups = scheduledBackups(config, own);
   const backupAt = backups === null ? undefined : (): number => backups.lastAt;
   const server: Supervisor = new Supervisor({
@@ -165,6 +158,7 @@ export async function startServer(
   });
   // Listens before the server starts, which may take long: the status shows the progress.
   await http.listen(config.metricsListen).catch(async (error) => {
+    for (const front of fronts.all) front.leave();
     await http.close();
     await folder.close();
     throw error;
@@ -179,34 +173,12 @@ export async function startServer(
   });
 }
 
-function createFronts(
-  config: ServerConfig,
-  { log, meters, zooKeeper }: { log: Log; meters: Meters; zooKeeper: ZooKeeperFront },
-  usages: () => readonly Usage[],
-) {
-  const shared = { clock: nodeClock, log, meters, hostNames: hostNamesOf(config) };
-  // A program that runs the server can read its data folder anyway.
-  const isRoot = (stream: ClientStream) => config.secret !== null || stream.isInProcess === true;
-  const native = new NativeFront({ recordBytesMax: config.recordBytesMax }, { ...shared, isRoot });
-  const http = new HttpFront({ ...shared, usages });
-  const adminServer = { services: {}, jsonPaths: {}, isStrict: false, pages: zooKeeper.pages };
-  const grpc = new GrpcFront({
-    ...shared,
-    logins: nodeLogins(config, shared),
-    apis: (backend) => [...apisOf(config, backend), adminServer],
-    pages: (request, response) => http.answers(request, response),
-    requestBytesMax: config.maxRequestBytes,
-  });
-  const all: readonly Front[] = [native, http, grpc, zooKeeper];
-  return { native, http, grpc, zooKeeper, all, meters };
-}
-
 /** What each run gets, besides the data folder. */
 interface RunSurroundings extends ServerSurroundings {
   readonly sockets: number;
   readonly certificates: Certificates | null;
   /** Shared by all runs. */
-  readonly fronts: ReturnType<typeof createFronts>;
+  readonly fronts: Fronts;
   readonly fault: () => string | null;
   readonly backupAt: (() => number) | undefined;
 }
@@ -286,7 +258,7 @@ class RunningServer implements ServerRun {
         meters: this.#fronts.meters,
         transport: this.#transport,
         folder,
-        gossip: { signer, rng: gossipRng, loopDelayMillis },
+        gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: diskUse(config.data) },
         client: (stream) => this.accept(stream),
         clients: () => this.#fronts.all.reduce((sum, { clients }) => sum + clients, 0),
         fault: surroundings.fault,

@@ -162,6 +162,7 @@ test('every command has help with an example', async () => {
     'members',
     'policy',
     'transfer-leader',
+    'console',
     'doctor',
     'inspect',
     'verify',

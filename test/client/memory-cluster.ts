@@ -338,6 +338,7 @@ export class MemoryCluster implements ClientDialer {
         keys: machine.keyCount,
         streams: machine.streamCount,
         watches: 0,
+        diskPercent: null,
         peers: [],
       }),
       get revision() {

@@ -14,6 +14,7 @@ import { cloneMutants } from './clone-mutants.js';
 import { clusterMutants } from './cluster-mutants.js';
 import { compactionMutants } from './compaction-mutants.js';
 import { connectMutants } from './connect-mutants.js';
+import { consoleMutants } from './console-mutants.js';
 import { distanceMutants } from './distance-mutants.js';
 import { electionMutants } from './election-mutants.js';
 import { entityMutants } from './entity-mutants.js';
@@ -76,6 +77,7 @@ export const mutants: readonly Mutant[] = [
   ...argumentMutants,
   ...processMutants,
   ...connectMutants,
+  ...consoleMutants,
   ...frontMutants,
   ...authMutants,
   ...etcdMutants,

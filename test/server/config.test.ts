@@ -47,6 +47,7 @@ test('nothing said gives the defaults', () => {
     expect: null,
     mdns: true,
     metricsListen: null,
+    console: 'read',
     etcdListen: [],
     zookeeperListen: [],
     zookeeperOpen: false,

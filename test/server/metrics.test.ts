@@ -114,7 +114,7 @@ test('how far the scrubbing of files is, and what it found', async () => {
   const names = { cluster: 'a "b"', version: '1' };
   const text = await metricsText({
     status: { ...log, ...names, self, backup, members: [] } as unknown as ClusterStatus,
-    details: { keys: 0, streams: 0, watches: 0, peers: [] },
+    details: { keys: 0, streams: 0, watches: 0, diskPercent: null, peers: [] },
     revision: 1,
     usages: [],
     meters: new Meters(nodeClock),

@@ -31,7 +31,12 @@ const restartMillis = 5000;
 
 /** Settings that the servers may take from the environment. Others are for other servers: a port of
  * metrics can be used only once, and a folder of backups may be that of a real cluster. */
-const settings = ['QUORATE_SECRET_FILE', 'QUORATE_LOG_LEVEL', 'QUORATE_LOG_FORMAT'];
+const settings = [
+  'QUORATE_SECRET_FILE',
+  'QUORATE_CONSOLE',
+  'QUORATE_LOG_LEVEL',
+  'QUORATE_LOG_FORMAT',
+];
 
 /** Options of a local cluster. */
 export interface LocalClusterOptions {
@@ -70,6 +75,7 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
       const seconds = ((performance.now() - begunMillis) / 1000).toFixed(1);
       const found = many ? 'the servers found each other, and ' : '';
       print(`ready after ${seconds} s: ${found}${leader} is the leader`);
+      print(`watch it in a browser: http://${addresses[0]}/`);
       print(`\n${nextCommands(addresses)}\n`);
       await ended;
     }

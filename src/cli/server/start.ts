@@ -4,7 +4,7 @@
  */
 
 import { type Command, Option } from 'commander';
-import { logFormats, logLevels, modes } from '../../server/choices.js';
+import { consoleModes, logFormats, logLevels, modes } from '../../server/choices.js';
 import type { GlobalOptions } from '../base/context.js';
 import { type Ending, UsageError } from '../base/faults.js';
 
@@ -24,6 +24,7 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--expect <n>', 'create the cluster with n − 1 other servers')
     .option('--no-mdns', 'do not search the local network for servers')
     .option('--no-repair', 'exit if the log is damaged, instead of rejoining')
+    .addOption(listed('--console <mode>', 'off, read or write (default: read)', consoleModes))
     .option('--metrics-listen <host:port>', 'serve metrics, health and status over HTTP here')
     .option('--etcd-listen <host:port,...>', 'also serve gRPC and JSON here, such as :2379')
     .option('--allow-host <name,...>', 'other names of this server in HTTP requests')

@@ -105,6 +105,12 @@ export abstract class OperatorCalls extends GroupCalls {
     return (await this.status(options)).members;
   }
 
+  /** A link to the web console of the server in use. For `quorate console`. @internal */
+  async consoleLink(options?: CallOptions): Promise<string> {
+    const link = await this.#done({ type: 'consoleLink' }, takes.status.options(options));
+    return link.replace('{address}', this.core.link.address);
+  }
+
   /** Has the server in use make a backup, and fetches it frame by frame. Each request contains the
    * position reached so far. A part that does not continue there is an error. For `quorate snapshot
    * save`, which writes and checks the file. @internal */

@@ -21,6 +21,8 @@ const forAnyone: ReadonlySet<ClientRequest['type']> = new Set<ClientRequest['typ
   'why',
   'history',
   'policy',
+  // Without a secret the link contains no token.
+  'consoleLink',
   // These have no effect without other requests.
   'seen',
   'credit',

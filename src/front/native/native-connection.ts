@@ -62,6 +62,7 @@ const forOperators: ReadonlySet<ClientRequest['type']> = new Set<ClientRequest['
   'transferLeader',
   'removeMember',
   'backup',
+  'consoleLink',
   // Needs no reply, or belongs to requests that were refused.
   'seen',
   'credit',
@@ -89,6 +90,7 @@ type Standing =
   | 'watch'
   | 'progress'
   | 'seen'
+  | 'consoleLink'
   | 'status';
 
 /** The limits for each client. */
@@ -271,6 +273,8 @@ export class NativeConnection {
       case 'awaitGroup':
         this.#follow(request);
         return;
+      case 'consoleLink':
+        return this.#reply(linkReply(request.id, this.#deps.consoleLink?.() ?? null));
       case 'status':
         // Answered even when overloaded, so that people can find out why.
         this.#statuses += 1;
@@ -556,6 +560,12 @@ export class NativeConnection {
 function errorCodeOf(outcome: CommandOutcome): string | null {
   if (!outcome.ok) return outcome.error.code;
   return outcome.value.kind === 'refused' ? outcome.value.error.code : null;
+}
+
+function linkReply(id: number, link: string | null): ClientReply {
+  if (link !== null) return { type: 'done', id, message: link };
+  const message = 'the console of this server is off: start it with --console read';
+  return { type: 'refused', id, error: { code: 'NOT_FOUND', message } };
 }
 
 function isOfOneKey(op: RangeOp | TxnOp): boolean {

@@ -83,10 +83,10 @@ export class NativeFront implements Front {
   accept(stream: ClientStream): void {
     const served = this.#served;
     if (served === null) return stream.close();
-    const { clock, log } = this.#deps;
+    const { clock, log, consoleLink } = this.#deps;
     const isRoot = this.#deps.isRoot?.(stream) === true;
     const shared = { limits: this.#limits, meterOf: this.#meterOf };
-    const deps = { clock, log, isRoot, replica: served.replica, ...shared };
+    const deps = { clock, log, isRoot, consoleLink, replica: served.replica, ...shared };
     const connection = new NativeConnection(stream, this.#settings, deps);
     this.#connections.set(connection, clock.monotonicMillis());
     connection.onEnd((reason) => {

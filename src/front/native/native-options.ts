@@ -50,6 +50,8 @@ export interface NativeFrontDeps {
   readonly log: Log;
   /** @default nobody reads the counts */
   readonly meters?: Meters;
+  /** See the request `consoleLink`; null: the console is off. @default it is off */
+  readonly consoleLink?: (() => string | null) | undefined;
   /** Whether a client has proved that it may do everything, as by the secret of the cluster. Others
    * only get the status while authentication is on. @default none has */
   readonly isRoot?: (stream: ClientStream) => boolean;

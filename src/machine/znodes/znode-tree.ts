@@ -152,6 +152,11 @@ export class ZnodeTree {
     return children + this.#sorted.count(`${stemOf(path)}/`, `${stemOf(path)}0`);
   }
 
+  /** Passes the nodes to `take` in the order of their keys, until it returns false. */
+  ascend(fromKey: string, take: (node: Znode) => boolean): void {
+    this.#sorted.ascend(fromKey, take);
+  }
+
   /** Passes all descendants of a node to `take`, parents before their children. */
   eachDescendant({ path }: Znode, take: (node: Znode) => void): void {
     for (const from of [`${stemOf(path)}\u0001`, `${stemOf(path)}/`]) {

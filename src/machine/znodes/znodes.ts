@@ -65,6 +65,7 @@ export type ReadableTree = Pick<
   | 'ephemeralCount'
   | 'dataBytes'
   | 'find'
+  | 'ascend'
   | 'childrenOf'
   | 'countDescendants'
   | 'ephemeralsOf'

@@ -63,6 +63,8 @@ export interface MemberRecord {
   /** 0 (healthy) … `localHealthMax`. */
   readonly localHealth: number;
   readonly disk: DiskFitness;
+  /** How full the disk is, for operators. @default it is not known */
+  readonly diskPercent?: number;
   /** Null when it does not lead, or when there is no standby. */
   readonly standbys: Standbys | null;
   /** Null when its state was not hashed since it started. */

@@ -30,6 +30,8 @@ export interface PlanReport {
   /** The joint phase, in which both sets must decide; null when the voters do not change. */
   readonly during: { readonly old: QuorumReport; readonly next: QuorumReport } | null;
   readonly after: QuorumReport | null;
+  /** How many log entries each member lacks, if the leader knows. @default not reported */
+  readonly lags?: readonly { readonly memberId: number; readonly entries: number }[];
 }
 
 /** The state of one server and what it waits for. */

@@ -48,6 +48,8 @@ export interface GossipPorts {
   readonly rng: Rng;
   /** How late the event loop ran in the last seconds, milliseconds. */
   readonly loopDelayMillis: () => number;
+  /** How full the disk is; null: unknown. @default unknown */
+  readonly diskPercent?: () => number | null;
 }
 
 /** What consensus reads from gossip, and reports to it. */

@@ -142,7 +142,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
   /** Starts. The transport must have started before. */
   start(): void {
     this.#running = true;
-    this.#own.say({ addresses: addressesBeyondHost(this.#deps.transport.addresses()) });
+    const addresses = addressesBeyondHost(this.#deps.transport.addresses());
+    this.#own.say({ addresses, ...this.#diskUse() });
     this.#publish();
     this.#prober.start();
     this.#compareLater();
@@ -385,7 +386,13 @@ export class Gossip implements GossipOfMembers, RecordSource {
       addresses: addressesBeyondHost(transport.addresses()),
       loopDelayMillis: rounded,
       localHealth: this.#health.isGood ? 0 : this.#health.score,
+      ...this.#diskUse(),
     });
+  }
+
+  #diskUse(): Pick<MemberRecord, 'diskPercent'> {
+    const diskPercent = this.#deps.diskPercent?.() ?? null;
+    return diskPercent === null ? {} : { diskPercent };
   }
 
   #nameOf(peer: PeerId): string {

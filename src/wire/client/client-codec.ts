@@ -174,6 +174,7 @@ const request = union<ClientRequest, 'type'>(
     status: { code: 8, body: record(id) },
     transferLeader: { code: 9, body: record({ ...id, to: name }) },
     removeMember: { code: 10, body: record({ ...id, name, force: flag }) },
+    consoleLink: { code: 90, body: record(id) },
     plan: { code: 11, body: record(id) },
     why: { code: 12, body: record({ ...id, name }) },
     history: { code: 13, body: record(id) },

@@ -413,6 +413,9 @@ export type ClientRequest =
       readonly consistency: Consistency;
     }
   | { readonly type: 'status'; readonly id: number }
+  /** A link to the console of the asked server, in a reply `done`. `{address}` stands for the
+   * address at which the client reaches that server. */
+  | { readonly type: 'consoleLink'; readonly id: number }
   /** The client has seen the effect of log entry `index`, at any server. Reads of this stream must
    * not show an older state. */
   | { readonly type: 'seen'; readonly id: 0; readonly index: number }

@@ -87,6 +87,7 @@ export function plainPlan(plan: PlanReport): PlanReport {
     during:
       during === null ? null : { old: plainQuorum(during.old), next: plainQuorum(during.next) },
     after: plan.after === null ? null : plainQuorum(plan.after),
+    ...(plan.lags && { lags: plan.lags.slice(0, membersMax) }),
   };
 }
 
@@ -108,6 +109,7 @@ export function planFrom(fields: JsonFields): PlanReport {
         ? null
         : { old: quorum(during.object('old')), next: quorum(during.object('next')) },
     after: after === null ? null : quorum(after),
+    ...(fields.has('lags') && { lags: fields.objects('lags', membersMax).map(lag) }),
   };
 }
 
@@ -140,6 +142,10 @@ function plain(report: OperatorReport): unknown {
     default:
       return unreachable(report);
   }
+}
+
+function lag(fields: JsonFields): NonNullable<PlanReport['lags']>[number] {
+  return { memberId: fields.counter('memberId'), entries: fields.counter('entries') };
 }
 
 function plainQuorum({ voters, alive, majority, tolerates }: QuorumReport): QuorumReport {

@@ -76,6 +76,7 @@ export function decodeRecord(payload: Uint8Array): MemberRecord {
     loopDelayMillis: Math.min(fields.counter('loopDelayMillis'), loopDelayMillisMax),
     localHealth: Math.min(fields.counter('localHealth'), localHealthMax),
     disk: fields.oneOf('disk', diskFitnesses),
+    ...(fields.has('diskPercent') ? { diskPercent: fields.counter('diskPercent') } : {}),
     standbys: fields.has('standbys') ? standbysFrom(fields.objectOrNull('standbys')) : null,
     stateHash: fields.has('stateHash') ? stateHashFrom(fields.objectOrNull('stateHash')) : null,
     ...(fields.has('backupAt') ? { backupAt: fields.counter('backupAt') } : {}),

@@ -1,0 +1,150 @@
+/**
+ * Keeps the open pages up to date. A page names the questions whose answers it shows, and gets an
+ * event whenever one of them has changed. Source: HTML standard, "Server-sent events".
+ *
+ * Invariants: without a reader nothing runs. A reader gets an answer only if it may see it at that
+ * moment. Nothing is queued for a slow reader: it gets the newest answer when it reads again.
+ */
+
+import type { ServerResponse } from 'node:http';
+import type { Clock, Timer } from '../../base/clock.js';
+import type { Args } from './args.js';
+import type { Context, Question } from './context.js';
+import type { Failure } from './messages.js';
+import { Slices } from './slices.js';
+
+/** Most open streams. */
+export const readersMax = 32;
+
+/** The time between two looks at the answers, milliseconds. It grows with the work of the last
+ * look, so that the console takes about one part in `restFactor` of the server's time. */
+const restMillisMin = 500;
+const restMillisMax = 2500;
+const restFactor = 200;
+
+/** The reader of a stream. */
+export interface Reader {
+  readonly response: ServerResponse;
+  readonly followed: readonly (readonly [Question<unknown>, Args])[];
+  /** Whether the reader may still use the console. Otherwise its stream ends. */
+  isAdmitted(): boolean;
+  /** @throws QuorateError if the reader may not get an answer to this question now */
+  contextFor(question: Question<unknown>): Context;
+}
+
+/** The state of one question of a reader. */
+interface Following {
+  readonly reader: Reader;
+  readonly at: number;
+  stamp: unknown;
+  /** The last event. */
+  sent: string;
+  isBusy: boolean;
+  /** An answer that took long is not renewed before this time, monotonic milliseconds. */
+  restsUntil: number;
+}
+
+export class EventStreams {
+  readonly #clock: Clock;
+  readonly #failureOf: (error: unknown) => Failure;
+  readonly #readers = new Map<Reader, readonly Following[]>();
+  #timer: Timer | null = null;
+  #workMillis = 0;
+
+  constructor(clock: Clock, failureOf: (error: unknown) => Failure) {
+    this.#clock = clock;
+    this.#failureOf = failureOf;
+  }
+
+  get size(): number {
+    return this.#readers.size;
+  }
+
+  /** Sends all answers, and then their changes until the response closes. */
+  add(reader: Reader): void {
+    const all = reader.followed.map((_, at) => {
+      return { reader, at, stamp: undefined, sent: '', isBusy: false, restsUntil: 0 };
+    });
+    this.#readers.set(reader, all);
+    const { socket } = reader.response.req;
+    socket.once('close', () => this.#readers.delete(reader));
+    if (socket.destroyed) this.#readers.delete(reader);
+    void this.#look([reader]).then(() => this.#lookLater());
+  }
+
+  /** Shows the result of an action without delay. */
+  refresh(): void {
+    void this.#look([...this.#readers.keys()]);
+  }
+
+  /** Ends all streams. */
+  stop(): void {
+    for (const reader of this.#readers.keys()) this.#end(reader);
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #end(reader: Reader): void {
+    this.#readers.delete(reader);
+    reader.response.end();
+  }
+
+  #lookLater(): void {
+    if (this.#readers.size === 0 || this.#timer !== null) return;
+    const millis = Math.min(Math.max(restMillisMin, this.#workMillis * restFactor), restMillisMax);
+    this.#workMillis = 0;
+    this.#timer = this.#clock.after(millis, () => {
+      void this.#look([...this.#readers.keys()]).then(() => {
+        this.#timer = null;
+        this.#lookLater();
+      });
+    });
+  }
+
+  async #look(readers: readonly Reader[]): Promise<void> {
+    const slices = new Slices(this.#clock);
+    for (const reader of readers) {
+      if (!reader.isAdmitted()) this.#end(reader);
+      // A comment, by which the page knows that this server runs.
+      if (this.#isReady(reader)) reader.response.write(':\n\n');
+      for (const following of this.#readers.get(reader) ?? []) {
+        void this.#renew(following);
+        if (slices.did(Number.POSITIVE_INFINITY)) await slices.pause();
+      }
+    }
+  }
+
+  #isReady(reader: Reader): boolean {
+    return this.#readers.has(reader) && !reader.response.writableNeedDrain;
+  }
+
+  async #renew(following: Following): Promise<void> {
+    const { reader, at } = following;
+    const [question, args] = reader.followed[at] as Reader['followed'][number];
+    const begunAt = this.#clock.monotonicMillis();
+    if (following.isBusy || begunAt < following.restsUntil || !this.#isReady(reader)) return;
+    following.isBusy = true;
+    let update: object;
+    try {
+      const context = reader.contextFor(question);
+      const stamp = question.stamp?.(context);
+      if (stamp !== undefined && stamp === following.stamp) return;
+      const answer = question.answer(args, context);
+      this.#workMillis += this.#clock.monotonicMillis() - begunAt;
+      update = { at, value: await answer };
+      // The access may have ended during the wait.
+      reader.contextFor(question);
+      following.stamp = stamp;
+      const now = this.#clock.monotonicMillis();
+      following.restsUntil = now + Math.min((now - begunAt) * (question.restFactor ?? 0), 10_000);
+    } catch (error) {
+      update = { at, error: this.#failureOf(error) };
+      following.stamp = undefined;
+    } finally {
+      following.isBusy = false;
+    }
+    const event = `data: ${JSON.stringify(update)}\n\n`;
+    if (event !== following.sent && this.#readers.has(reader)) reader.response.write(event);
+    following.sent = event;
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Remembers the load of this server for the last hours, and at which time it had which revision.
+ *
+ * Invariant: it keeps at most `samplesMax` samples, which take less than a megabyte.
+ */
+
+import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/meters.js';
+import type { LoadSample, RevisionTime } from './messages.js';
+
+/** The time between two samples, milliseconds. */
+export const sampleMillis = 5000;
+
+/** Six hours. */
+const samplesMax = 4320;
+
+/** Most samples in an answer: about one for each three pixels of a plot. */
+const shownMax = 360;
+
+/** Methods that wait for other clients or move much data. Their duration is no latency. */
+const waiting = /^(?:Lock|Campaign|Receive|backup|Hash|HashKV|MoveLeader)$/;
+
+/** What a server has at one moment, besides its meters. */
+export interface Reading {
+  /** Milliseconds since 1970, and monotonic ones. */
+  readonly time: number;
+  readonly monotonicMillis: number;
+  readonly revision: number;
+  readonly appliedIndex: number;
+  readonly dataBytes: number | null;
+}
+
+/** The sums since the start of the server. */
+interface Totals extends Reading {
+  readonly requests: number;
+  readonly errors: number;
+  readonly latencies: readonly number[];
+  readonly syncs: readonly number[];
+}
+
+export class LoadHistory {
+  readonly #meters: Meters;
+  readonly #samples: (LoadSample & { readonly revision: number })[] = [];
+  #last: Totals | null = null;
+
+  constructor(meters: Meters) {
+    this.#meters = meters;
+  }
+
+  /** Changes with each sample. */
+  get stamp(): number {
+    return this.#last?.monotonicMillis ?? 0;
+  }
+
+  add(reading: Reading): void {
+    const [last, now] = [this.#last, this.#totals(reading)];
+    this.#last = now;
+    if (last === null) return;
+    const seconds = (now.monotonicMillis - last.monotonicMillis) / 1000;
+    const rate = (name: 'requests' | 'errors' | 'appliedIndex'): number =>
+      Math.max(0, now[name] - last[name]) / seconds;
+    const latencies = now.latencies.map((count, at) => count - (last.latencies[at] as number));
+    const syncs = now.syncs.map((count, at) => count - (last.syncs[at] as number));
+    this.#samples.push({
+      // A plot needs rising times, also after the clock was set back.
+      time: Math.max(now.time, (this.#samples.at(-1)?.time ?? 0) + 1),
+      requests: rate('requests'),
+      errors: rate('errors'),
+      // The first entries after a start are old ones.
+      entries: last.appliedIndex === 0 ? 0 : rate('appliedIndex'),
+      latency50: quantile(latencies, 0.5),
+      latency99: quantile(latencies, 0.99),
+      sync50: quantile(syncs, 0.5),
+      sync99: quantile(syncs, 0.99),
+      dataBytes: now.dataBytes,
+      revision: now.revision,
+    });
+    if (this.#samples.length > samplesMax) this.#samples.shift();
+  }
+
+  /** The samples of the last minutes. If there are too many, neighbours are joined: to the highest
+   * 99th percentile, and to the mean of the rest. */
+  recent(minutes: number): readonly LoadSample[] {
+    const all = this.#samples.slice(-Math.ceil((minutes * 60_000) / sampleMillis));
+    const step = Math.ceil(all.length / shownMax);
+    const shown: LoadSample[] = [];
+    for (let end = all.length; end > 0; end -= step) {
+      shown.push(joined(all.slice(Math.max(0, end - step), end)));
+    }
+    return shown.reverse();
+  }
+
+  /** When this server first had a revision. @param now milliseconds since 1970 */
+  timeOf(revision: number, now: number): RevisionTime {
+    let [low, high] = [0, this.#samples.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#samples[middle]?.revision as number) < revision) low = middle + 1;
+      else high = middle;
+    }
+    // Whole seconds, so that an answer does not change with each look.
+    return { time: this.#samples[low]?.time ?? now - (now % 1000), isBefore: low === 0 };
+  }
+
+  #totals(reading: Reading): Totals {
+    const { methods, syncs } = this.#meters;
+    let [requests, errors] = [0, 0];
+    const timed: Histogram[] = [];
+    for (const { name, started, failed, durations } of methods) {
+      if (started === 0) continue;
+      requests += started;
+      for (const count of failed.values()) errors += count;
+      if (!waiting.test(name.method)) timed.push(durations);
+    }
+    const latencies = Array.from(syncs.counts, (_, at) => {
+      return timed.reduce((sum, { counts }) => sum + (counts[at] as number), 0);
+    });
+    return { ...reading, requests, errors, latencies, syncs: [...syncs.counts] };
+  }
+}
+
+/** Estimates a quantile from the counts of buckets, as Prometheus does. Null: they are empty. */
+function quantile(counts: readonly number[], share: number): number | null {
+  let left = share * counts.reduce((sum, count) => sum + count, 0);
+  if (left === 0) return null;
+  for (const [at, bound] of bucketBoundsMillis.entries()) {
+    const [count, lower] = [counts[at] as number, bucketBoundsMillis[at - 1] ?? 0];
+    if (left <= count) return lower + ((bound - lower) * left) / count;
+    left -= count;
+  }
+  return bucketBoundsMillis.at(-1) as number;
+}
+
+function joined(samples: readonly LoadSample[]): LoadSample {
+  const { time, dataBytes } = samples.at(-1) as LoadSample;
+  const of = (name: keyof LoadSample, join: (values: number[]) => number): number | null => {
+    const values = samples.flatMap((sample) => sample[name] ?? []);
+    return values.length === 0 ? null : Math.round(join(values) * 1000) / 1000;
+  };
+  const mean = (values: number[]) => values.reduce((sum, value) => sum + value) / values.length;
+  const max = (values: number[]) => Math.max(...values);
+  return {
+    time,
+    requests: of('requests', mean) ?? 0,
+    errors: of('errors', mean) ?? 0,
+    entries: of('entries', mean) ?? 0,
+    latency50: of('latency50', mean),
+    latency99: of('latency99', max),
+    sync50: of('sync50', mean),
+    sync99: of('sync99', max),
+    dataBytes,
+  };
+}

@@ -1,0 +1,43 @@
+/**
+ * Lets long work of the console pause, so that it delays other requests by a millisecond at most.
+ */
+
+import type { Clock } from '../../base/clock.js';
+
+const sliceMillis = 1;
+
+/** The work between two looks at the clock, in bytes. Each item counts as `itemBytes` too. */
+const bytesBetweenLooks = 32 * 1024;
+const itemBytes = 256;
+
+export class Slices {
+  readonly #clock: Clock;
+  readonly #begunAt: number;
+  #endsAt: number;
+  #bytes = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#begunAt = clock.monotonicMillis();
+    this.#endsAt = this.#begunAt + sliceMillis;
+  }
+
+  /** Since the work began, with its pauses. */
+  get elapsedMillis(): number {
+    return this.#clock.monotonicMillis() - this.#begunAt;
+  }
+
+  /** Counts an item. @returns whether it is time for a pause */
+  did(bytes = 0): boolean {
+    this.#bytes += itemBytes + bytes;
+    if (this.#bytes < bytesBetweenLooks) return false;
+    this.#bytes = 0;
+    return this.#clock.monotonicMillis() >= this.#endsAt;
+  }
+
+  /** Waits until the server has handled what has arrived. */
+  async pause(): Promise<void> {
+    await new Promise<void>((go) => this.#clock.afterTurn(go));
+    this.#endsAt = this.#clock.monotonicMillis() + sliceMillis;
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Decides whether the sender of a request may use the console:
+ *  - A session from a link of `quorate console` may. Only a server with a secret makes such links.
+ *  - While authentication is on, a user with the role root may.
+ *  - While it is off, anyone may if the cluster has no secret. Its other APIs are open then, too.
+ *
+ * Invariant: access is checked again for each answer, so it ends for open pages too.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { type Credentials, type Gate, Pass } from '../base/gate.js';
+import type { ServerSession } from '../base/server-session.js';
+import type { Tickets } from './tickets.js';
+
+/** What the access depends on. */
+export interface Door {
+  readonly gate: Gate;
+  readonly hasSecret: boolean;
+  readonly sessions: Tickets<true>;
+  /** For the writes of those who have the secret. */
+  readonly session: ServerSession;
+}
+
+const root = (): 'root' => 'root';
+
+export class Visitor {
+  readonly #door: Door;
+  readonly #credentials: Credentials;
+  /** The value of the header `x-console-session`. */
+  readonly #ticket: string;
+
+  constructor(door: Door, credentials: Credentials, ticket: string) {
+    this.#door = door;
+    this.#credentials = credentials;
+    this.#ticket = ticket;
+  }
+
+  /** Whether an admitted visitor has proved to be an operator. */
+  get isSignedIn(): boolean {
+    return this.#door.hasSecret || this.#hasUsers;
+  }
+
+  /** For the writes of an admitted visitor. The machine checks those of a user again. */
+  get session(): ServerSession {
+    if (this.#hasTicket) return this.#door.session;
+    const pass = new Pass(this.#door.gate, this.#credentials);
+    pass.denial(root);
+    return this.#door.gate.sessionOf(pass.caller);
+  }
+
+  /** Why the visitor may not use the console; null: they may. The message tells the page what is
+   * needed: a `link`, a `login`, or the role `root`. */
+  denial(): QuorateError | null {
+    if (this.#hasTicket) return null;
+    if (this.#door.hasSecret && !this.#hasUsers) return new QuorateError('UNAUTHENTICATED', 'link');
+    // A new pass each time, because a token lasts only while it is used.
+    const error = new Pass(this.#door.gate, this.#credentials).denial(root);
+    if (error === null) return null;
+    return new QuorateError(
+      'UNAUTHENTICATED',
+      error.code === 'PERMISSION_DENIED' ? 'root' : 'login',
+    );
+  }
+
+  /** Whether the visitor may see data. After a start, this server may not know yet that
+   * authentication is on. */
+  get maySeeData(): boolean {
+    return this.#hasTicket || this.#door.gate.local.hasCaughtUp;
+  }
+
+  get #hasTicket(): boolean {
+    return this.#ticket !== '' && this.#door.sessions.find(this.#ticket) === true;
+  }
+
+  get #hasUsers(): boolean {
+    return this.#door.gate.replica.auth?.state.tokenKey != null;
+  }
+}

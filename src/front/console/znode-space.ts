@@ -1,0 +1,95 @@
+/**
+ * Shows ZooKeeper's tree in the console, like the keys. A znode has no history, and the console
+ * does not change znodes.
+ *
+ * Invariant: a visitor who is not signed in sees only what the ACLs show to `world:anyone`.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { allows, permission } from '../../machine/znodes/acl.js';
+import { parentOf } from '../../machine/znodes/znode-path.js';
+import type { Znode } from '../../machine/znodes/znode-tree.js';
+import type { Context } from './context.js';
+import { type Browsable, rowsMax } from './key-questions.js';
+import { leaseRow } from './lease-questions.js';
+import type { FolderRow } from './messages.js';
+
+const noData = new Uint8Array(0);
+
+/** ZooKeeper's letters for the bits of a permission. */
+const letters = [...'rwcda'];
+
+/** See the head of the file. Its keys are the UTF-8 bytes of paths. */
+export const znodeSpace: Browsable = {
+  folder: (context, prefix, from) => {
+    const parent = find(context, prefix.slice(0, -1) || '/');
+    const rows: FolderRow[] = [];
+    let next: string | null = null;
+    if (parent === undefined) return { rows, next };
+    const { tree } = context.replica.znodes ?? {};
+    // See `ZnodeTree` for the form of its keys.
+    const first = `${parent.path === '/' ? '' : parent.path}\u0001`;
+    tree?.ascend(from || first, (node) => {
+      if (!node.key.startsWith(first)) return false;
+      const key = bytesOf(node.path);
+      const isShown = mayRead(context, node);
+      const [count, bytes] = isShown ? [node.children, node.dataBytes] : [0, 0];
+      if (rows.length === rowsMax) next = node.key;
+      else rows.push({ key, prefix: count > 0 ? `${key}/` : null, count, bytes });
+      return next === null;
+    });
+    return { rows, next };
+  },
+
+  key: (context, key) => {
+    const node = find(context, key);
+    if (node === undefined) return { versions: [], hasOlder: false, lease: null, facts: [] };
+    const acl = node.acl.entries.slice(0, 10).map(({ scheme, id, permissions }) => {
+      // The hash of a password is for nobody to see.
+      const who = scheme === 'digest' ? id.split(':', 1)[0] : id;
+      return `${scheme}:${who}:${letters.filter((_, bit) => permissions & (1 << bit)).join('')}`;
+    });
+    const lasting = node.ttlMillis > 0 ? 'with a time to live' : 'persistent';
+    const facts = [
+      ['Kind', node.owner !== 0 ? 'ephemeral' : node.isContainer ? 'container' : lasting],
+      ['Version', String(node.version)],
+      ['Zxid', `0x${node.mzxid.toString(16)}`],
+      ['Children', String(node.children)],
+      ['ACL', acl.join(', ')],
+    ] as const;
+    const written = { time: node.mtime, isBefore: false };
+    const versions = [{ revision: node.mzxid, bytes: node.dataBytes, written }];
+    return { versions, hasOlder: false, lease: leaseRow(context, node.owner), facts };
+  },
+
+  value: (context, key) => {
+    const node = find(context, key);
+    return node === undefined ? null : (node.data ?? noData);
+  },
+
+  walk: (context, from, take) => {
+    const { tree } = context.replica.znodes ?? {};
+    tree?.ascend(from, (node) => {
+      const isListed = mayRead(context, tree.find(parentOf(node.path)) ?? node);
+      // The others are passed too, without anything to find, so that the search can pause.
+      if (!isListed || !mayRead(context, node)) return take(node.key, '', noData);
+      return take(node.key, bytesOf(node.path), node.data ?? noData);
+    });
+  },
+};
+
+/** @throws QuorateError PERMISSION_DENIED */
+function find(context: Context, key: string): Znode | undefined {
+  const node = context.replica.znodes?.tree.find(Buffer.from(key, 'latin1').toString());
+  if (node === undefined || mayRead(context, node)) return node;
+  const message = 'the ACL of this znode hides it: only a signed-in operator can see it';
+  throw new QuorateError('PERMISSION_DENIED', message);
+}
+
+function mayRead({ isSignedIn }: Context, { acl }: Znode): boolean {
+  return isSignedIn || allows(acl.entries, permission.read, []);
+}
+
+function bytesOf(path: string): string {
+  return Buffer.from(path).toString('latin1');
+}

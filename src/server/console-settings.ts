@@ -1,0 +1,40 @@
+/**
+ * Gives the console what it needs of the machine: its files, and backups to download.
+ */
+
+import { mkdtemp, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { BackupFile } from '../front/console/console-front.js';
+import type { PageFile } from '../front/console/responses.js';
+
+let files: Promise<ReadonlyMap<string, PageFile>> | null = null;
+
+/** The files of the page, by path. They are loaded when a browser first asks. */
+export function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
+  files ??= import('./console-files.js').then(({ consoleFiles }) => {
+    const all = Object.entries(consoleFiles());
+    return new Map(
+      all.map(([path, file]) => [path, { ...file, gzip: Buffer.from(file.gzip, 'base64') }]),
+    );
+  });
+  return files;
+}
+
+/** Makes a backup in the temporary folder, opens it, and deletes its name.
+ * @param save writes a backup to this file */
+export async function temporaryBackup(
+  cluster: string,
+  save: (file: string) => Promise<void>,
+): Promise<BackupFile> {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const name = `${cluster}-${time}.backup`;
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
+  try {
+    await save(join(folder, name));
+    const file = await open(join(folder, name));
+    return { name, bytes: (await file.stat()).size, content: file.createReadStream() };
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}

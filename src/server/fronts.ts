@@ -1,0 +1,69 @@
+/**
+ * Creates the front ends of a server from its configuration. They outlast its runs.
+ */
+
+import type { Meters } from '../base/meters.js';
+import type { Usage } from '../base/usage.js';
+import type { Front } from '../front/base/front.js';
+import { ConsoleFront } from '../front/console/console-front.js';
+import type { Timeline } from '../front/console/timeline.js';
+import { GrpcFront } from '../front/grpc/grpc-front.js';
+import { HttpFront } from '../front/http/http-front.js';
+import { NativeFront } from '../front/native/native-front.js';
+import { nodeClock } from '../transport/api/node-clock.js';
+import type { ClientStream } from '../transport/api/transport.js';
+import { nodeLogins } from './auth/node-logins.js';
+import { type BackupSource, saveByCommand } from './backups.js';
+import type { ServerConfig } from './config.js';
+import { pageFiles, temporaryBackup } from './console-settings.js';
+import { apisOf, hostNamesOf } from './http-settings.js';
+import { createZooKeeperFront, type readSaslUsers } from './zookeeper-settings.js';
+
+export interface FrontsDeps extends BackupSource {
+  readonly meters: Meters;
+  readonly timeline: Timeline;
+  readonly sockets: number;
+  readonly saslUsers: ReturnType<typeof readSaslUsers>;
+  /** How much of each limit of the server is used. */
+  readonly usages: () => readonly Usage[];
+}
+
+/** The front ends, and what they count. */
+export type Fronts = ReturnType<typeof createFronts>;
+
+/** See the head of the file. */
+export function createFronts(config: ServerConfig, deps: FrontsDeps) {
+  const { log, meters, timeline, usages, sockets, saslUsers } = deps;
+  const { recordBytesMax } = config;
+  const hasSecret = config.secret !== null;
+  const shared = { clock: nodeClock, log, meters, hostNames: hostNamesOf(config) };
+  const page: ConsoleFront = new ConsoleFront({
+    ...shared,
+    timeline,
+    mode: config.console,
+    hasSecret,
+    hasTls: config.tls || config.certFile !== null,
+    recordBytesMax,
+    gate: () => grpc.gate,
+    files: pageFiles,
+    backup: () => temporaryBackup(config.cluster, (file) => saveByCommand(file, config, deps)),
+  });
+  // A program that runs the server can read its data folder anyway.
+  const isRoot = (stream: ClientStream) => hasSecret || stream.isInProcess === true;
+  const consoleLink = (): string | null => page.link();
+  const native = new NativeFront({ recordBytesMax }, { ...shared, isRoot, consoleLink });
+  const http = new HttpFront({ ...shared, usages });
+  const zooKeeper = createZooKeeperFront(config, { ...shared, sockets, saslUsers });
+  const adminServer = { services: {}, jsonPaths: {}, isStrict: false, pages: zooKeeper.pages };
+  const grpc: GrpcFront = new GrpcFront({
+    ...shared,
+    requestBytesMax: config.maxRequestBytes,
+    logins: nodeLogins(config, shared),
+    apis: (backend) => [...apisOf(config, backend), adminServer],
+    pages: (request, response, client) =>
+      http.answers(request, response) || page.answers(request, response, client),
+  });
+  // The console ends its streams before their connections are closed.
+  const all: readonly Front[] = [native, http, page, grpc, zooKeeper];
+  return { native, http, grpc, zooKeeper, all, meters };
+}

@@ -1,0 +1,160 @@
+/**
+ * Attacks on the console's HTTP interface. docs/security.md lists them.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
+import { Tickets } from '../../src/front/console/tickets.js';
+import { nodeClock } from '../../src/transport/api/node-clock.js';
+import { newSecretText } from '../../src/transport/gate/network-secret.js';
+import { AuthClient } from '../etcd/auth-client.js';
+import { ZkClient } from '../zookeeper/zk-client.js';
+import { ConsoleStage } from './console-stage.js';
+
+const root = { space: 'keys', prefix: '', from: '' } as const;
+const write = { changes: [{ key: 'a', value: 'changed', expected: null }] };
+
+/** The statuses of a question about servers, one about keys, an event stream and a write. */
+function tryAll(stage: ConsoleStage, headers: Record<string, string> = {}) {
+  return Promise.all([
+    stage.status('/console/ask/cluster', {}, headers),
+    stage.status('/console/ask/folder', root, headers),
+    stage.status('/console/events', undefined, headers),
+    stage.status('/console/do/write', write, headers),
+  ]);
+}
+
+const all = (status: number): number[] => [status, status, status, status];
+
+test('other pages and other host names get nothing, and change nothing', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const port = stage.address.split(':')[1];
+  for (const headers of [
+    { host: `evil.example:${port}` },
+    { host: `evil.example:${port}`, origin: `http://evil.example:${port}` },
+    { host: 'localhost.evil.example' },
+    { origin: 'http://evil.example' },
+    { origin: 'http://127.0.0.1:1' },
+    { origin: 'null' },
+    { 'sec-fetch-site': 'cross-site' },
+    { 'sec-fetch-site': 'same-site' },
+  ]) {
+    assert.equal(await tryAll(stage, headers), all(403), JSON.stringify(headers));
+  }
+  assert.is(await stage.status('/console/do/write', write, { 'content-type': 'text/plain' }), 400);
+  assert.is(await stage.status('/console/do/backup'), 400);
+  assert.is((await stage.client.range({ prefix: '' })).count, 0);
+  assert.equal(await tryAll(stage, { origin: `http://${stage.address}` }), all(200));
+});
+
+test('malformed and large requests fail alone, and streams are limited', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  for (const [path, body, status] of [
+    ['ask/constructor', {}, 404],
+    ['do/__proto__', {}, 404],
+    ['download/..%2f..%2fidentity', undefined, 404],
+    ['ask/folder', null, 400],
+    ['ask/folder', { ...root, prefix: { length: 1 } }, 400],
+    ['ask/key', { space: 'keys', key: '\u0100' }, 400],
+    ['ask/leases', { from: '9'.repeat(20) }, 400],
+    ['ask/load', { minutes: 1e9 }, 400],
+    ['do/write', { changes: [{ key: '', value: '', expected: null }] }, 400],
+    ['do/transfer', { name: 'x'.repeat(1000) }, 400],
+    ['do/remove', { name: '\0\n\ud800' }, 400],
+    ['do/setPolicy', { text: '\0=\ud800' }, 400],
+    ['events', [['search', {}]], 404],
+    ['events', Array(101).fill(['cluster', {}]), 400],
+  ] as const) {
+    assert.is(await stage.status(`/console/${path}`, body), status, path);
+  }
+  assert.is(await stage.status('/console/ask/cluster', {}, { 'content-length': '9999999' }), 413);
+  for (let count = 0; count < 32; count++) await stage.follow(['policy', {}]);
+  assert.is(await stage.status('/console/events'), 429);
+  await stage.client.put('still', 'served');
+});
+
+test('the console is read-only unless it is set to write, and can be turned off', async () => {
+  await using stage = await ConsoleStage.start();
+  assert.equal(await tryAll(stage), [200, 200, 200, 403]);
+  for (const action of ['transfer', 'remove', 'setPolicy', 'backup']) {
+    assert.is(await stage.status(`/console/do/${action}`, { name: 'a', text: 'voters=3' }), 403);
+  }
+  await using off = await ConsoleStage.start({ console: 'off' });
+  assert.equal([await off.status('/'), ...(await tryAll(off))], [404, ...all(404)]);
+});
+
+test('with a secret it needs a link, which works once', async () => {
+  const secret = newSecretText();
+  await using stage = await ConsoleStage.start({ console: 'write', secret });
+  await using client = await connect({ targets: [stage.address], secret });
+  const [url, token = ''] = (await client.consoleLink()).split('#token=');
+  assert.is(url, `http://${stage.address}/`);
+  for (const guess of ['', 'x', token]) {
+    assert.equal(await tryAll(stage, { 'x-console-session': guess }), all(401));
+  }
+  assert.is(await stage.status('/console/sign-in', { token: 'x' }), 401);
+  stage.headers = { 'x-console-session': await stage.json('/console/sign-in', { token }) };
+  assert.is(await stage.status('/console/sign-in', { token }), 401);
+  assert.equal(await tryAll(stage), all(200));
+  const read = await stage.follow(['folder', root]);
+  await stage.json('/console/sign-out', {});
+  await client.put('later', '');
+  assert.not.match(await read(null), 'later');
+  assert.equal(await tryAll(stage), all(401));
+});
+
+test('a ticket ends with its time', () => {
+  let now = 0;
+  const tickets = new Tickets<string>({ ...nodeClock, monotonicMillis: () => now }, 1000);
+  const ticket = tickets.issue('value');
+  now = 999;
+  assert.is(tickets.find(ticket), 'value');
+  now = 1000;
+  assert.is(tickets.redeem(ticket), undefined);
+});
+
+test('with authentication only root gets in, and open pages end with their access', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  assert.not.match(await stage.client.consoleLink(), 'token', 'anyone could have asked for it');
+  const before = await stage.follow(['folder', root]);
+  using admin = await new AuthClient(stage.address).enable('ann');
+  await stage.client.put('hidden', '');
+  assert.not.match(await before(null), 'hidden');
+  assert.equal(await tryAll(stage), all(401));
+  using ann = await new AuthClient(stage.address).logIn('ann');
+  assert.equal(await tryAll(stage, { authorization: String(ann.token) }), all(401));
+  stage.headers = { authorization: String(admin.token) };
+  assert.equal(await tryAll(stage), all(200));
+  const asRoot = await stage.follow(['folder', root]);
+  assert.match(await asRoot('hidden'), 'hidden');
+  await admin.must('Auth/UserChangePassword', { name: 'root', password: 'new' });
+  await stage.client.put('later', '');
+  assert.not.match(await asRoot(null), 'later');
+});
+
+test('a server that has not caught up shows itself, but no data', async () => {
+  await using stage = await ConsoleStage.start({ peers: ['127.0.0.1:9'] });
+  assert.is((await stage.ask('cluster', {})).status.self.role, 'joining');
+  assert.match((await stage.json('/console/ask/folder', root)).message, /heard from a leader/);
+});
+
+test('the ACL of a znode hides its data and its children', async () => {
+  await using stage = await ConsoleStage.start();
+  const zk = await ZkClient.connect(stage.address);
+  const acl = [{ perms: 30, scheme: 'world', id: 'anyone' }];
+  await zk.call({ op: 'create', path: '/open', data: 'needle' });
+  await zk.call({ op: 'create', path: '/closed', data: 'needle', acl });
+  await zk.call({ op: 'create', path: '/closed/needle' });
+  zk.close();
+  const space = 'znodes';
+  const { rows } = await stage.ask('search', { space, text: 'needle', from: '' });
+  assert.equal(rows, [{ key: '/open', excerpt: 'needle' }]);
+  assert.is(await stage.status('/console/ask/value', { space, key: '/closed', revision: 0 }), 403);
+  assert.is(
+    await stage.status('/console/ask/folder', { space, prefix: '/closed/', from: '' }),
+    403,
+  );
+});
+
+test.run();

@@ -1,0 +1,57 @@
+/**
+ * Opens the console in a real Chromium. Whatever the browser reports as an error of a page, such as
+ * an exception or a violation of its security policy, is collected.
+ */
+
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import type { AxeResults } from 'axe-core';
+import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
+
+const executablePath = [
+  process.env['CHROMIUM'],
+  '/usr/bin/chromium',
+  '/usr/bin/chromium-browser',
+].find((path) => path !== undefined && existsSync(path));
+
+/** Starts Chromium. Null, with a message: it is not installed. */
+export async function startBrowser(args: readonly string[] = []): Promise<Browser | null> {
+  if (executablePath !== undefined) {
+    return await chromium.launch({ executablePath, args: ['--no-proxy-server', ...args] });
+  }
+  console.log('skipped: Chromium is missing (make console-deps, or set CHROMIUM)');
+  return null;
+}
+
+/** Opens a page in a profile of its own. @param faults gets its errors */
+export async function openPage(
+  browser: Browser,
+  url: string,
+  faults: string[],
+  options: BrowserContextOptions = {},
+): Promise<Page> {
+  const context = await browser.newContext({ viewport: { width: 1280, height: 860 }, ...options });
+  const page = await context.newPage();
+  page.setDefaultTimeout(60_000);
+  page.on('pageerror', (error) => faults.push(error.stack ?? error.message));
+  page.on('console', (message) => {
+    // The page itself shows a request that was refused.
+    const isFault = message.type() === 'error' && !message.text().startsWith('Failed to load');
+    if (isFault) faults.push(message.text());
+  });
+  await page.goto(url);
+  return page;
+}
+
+/** What axe finds on a page, one line each. */
+export async function findingsOf(page: Page): Promise<readonly string[]> {
+  if (await page.evaluate('typeof axe === "undefined"')) {
+    const source = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'));
+    await page.evaluate(String(source));
+  }
+  // With `preload`, axe would fetch the style sheet.
+  const { violations } = await page.evaluate<AxeResults>('axe.run({ preload: false })');
+  return violations.flatMap(({ id, nodes }) => {
+    return nodes.map(({ html, failureSummary }) => `${id}: ${html}: ${failureSummary}`);
+  });
+}

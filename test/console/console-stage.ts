@@ -1,0 +1,99 @@
+/**
+ * One server in this process, and requests to its console as the page would send them.
+ */
+
+import * as fs from 'node:fs';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import * as os from 'node:os';
+import * as path from 'node:path';
+import { createInterface } from 'node:readline';
+import * as assert from 'uvu/assert';
+import type { Client } from '../../src/client/client.js';
+import { connect } from '../../src/client/connect.js';
+import type { Followed, Questions } from '../../src/front/console/messages.js';
+import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import type { Server } from '../../src/server/server.js';
+import { within } from '../process/servers.js';
+
+type Headers = Readonly<Record<string, string>>;
+
+/** See the head of the file. It ends with an `await using` block. */
+export class ConsoleStage {
+  /** Sent with each request. */
+  headers: Headers = {};
+  readonly server: Server;
+  readonly client: Client;
+  readonly #folder: string;
+
+  private constructor(server: Server, client: Client, folder: string) {
+    this.server = server;
+    this.client = client;
+    this.#folder = folder;
+  }
+
+  static async start(options: ServerOptions = {}): Promise<ConsoleStage> {
+    const data = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-console-'));
+    const server = await createServer({ listen: '127.0.0.1:0', mdns: false, data, ...options });
+    const client = await connect({ server, timeoutMillis: 30_000 });
+    if (options.peers === undefined) await client.get('wait for the leader');
+    return new ConsoleStage(server, client, data);
+  }
+
+  get address(): string {
+    return this.server.addresses[0] as string;
+  }
+
+  /** Sends JSON by POST, or a GET without a body. Unlike `fetch`, it sends any header. */
+  send(to: string, body?: unknown, headers: Headers = {}): Promise<IncomingMessage> {
+    const all = { 'content-type': 'application/json', ...this.headers, ...headers };
+    const options = { method: body === undefined ? 'GET' : 'POST', headers: all, agent: false };
+    return new Promise((resolve, reject) => {
+      const request = httpRequest(`http://${this.address}${to}`, options, resolve);
+      request.on('error', reject).end(JSON.stringify(body));
+    });
+  }
+
+  /** The status of a response. */
+  async status(...request: Parameters<ConsoleStage['send']>): Promise<number | undefined> {
+    return (await this.send(...request)).destroy().statusCode;
+  }
+
+  /** The JSON of a response, whatever its status is. */
+  async json(to: string, body: unknown) {
+    return JSON.parse(String(Buffer.concat(await (await this.send(to, body)).toArray())));
+  }
+
+  async ask<Name extends keyof Questions>(
+    name: Name,
+    args: Questions[Name][0],
+  ): Promise<Questions[Name][1]> {
+    const answer = await this.json(`/console/ask/${name}`, args);
+    assert.is(answer.message, undefined);
+    return answer;
+  }
+
+  /** Opens an event stream. Its function reads up to an event with a text, or to the end. */
+  async follow(...followed: Followed[]): Promise<(wanted: string | null) => Promise<string>> {
+    const input = await this.send('/console/events', followed);
+    assert.is(input.statusCode, 200);
+    const lines = createInterface({ input: input.on('error', () => undefined) })[
+      Symbol.asyncIterator
+    ]();
+    const read = async (wanted: string | null): Promise<string> => {
+      let text = '';
+      while (wanted === null || !text.includes(wanted)) {
+        const { done, value } = await lines.next();
+        if (done === true) break;
+        text += value;
+      }
+      return text;
+    };
+    return (wanted) => within(20_000, `an event with ${wanted}`, read(wanted));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.client.close();
+    await this.server.stop();
+    fs.rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

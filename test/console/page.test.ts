@@ -1,0 +1,128 @@
+/**
+ * The page in a real Chromium, with one server: its size, and what must never happen in a browser.
+ * failures.test.ts uses all views on a cluster.
+ */
+
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { Browser } from 'playwright-core';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
+import { consoleFiles } from '../../src/server/console-files.js';
+import { newSecretText } from '../../src/transport/gate/network-secret.js';
+import { AuthClient } from '../etcd/auth-client.js';
+import { soak } from '../soak.js';
+import { findingsOf, openPage, startBrowser } from './browser.js';
+import { ConsoleStage } from './console-stage.js';
+
+let browser: Browser | null = null;
+test.before(async () => {
+  browser = await startBrowser(['--host-resolver-rules=MAP evil.example 127.0.0.1']);
+});
+test.after(() => browser?.close());
+
+test('all files of the page together have less than 200 KB', () => {
+  const sizes = Object.values(consoleFiles()).map(({ gzip }) => Buffer.from(gzip, 'base64').length);
+  assert.ok(sizes.length > 0 && sizes.reduce((sum, size) => sum + size) < 200_000, String(sizes));
+});
+
+test('stored markup stays text, and changes arrive by one stream', async () => {
+  if (browser === null) return;
+  await using stage = await ConsoleStage.start();
+  const markup = '<img src=x onerror=alert(1)>';
+  await stage.client.put(markup, `{"a":"<script>alert(1)</script>\u202e"}`);
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/`, faults);
+  await page.getByRole('heading', { name: 'The next failure of a voter stops' }).waitFor();
+  await page.keyboard.press('3');
+  await page.getByRole('link', { name: markup }).click();
+  await page.getByText('"<script>alert(1)</script>\\u{202e}"').waitFor();
+  assert.equal(await findingsOf(page), []);
+  const requests: string[] = [];
+  page.on('request', (request) => requests.push(request.url()));
+  await stage.client.put('another', '');
+  await page.getByRole('link', { name: 'another' }).waitFor();
+  assert.equal(
+    [requests, faults, await page.locator('main :is(img, script)').count()],
+    [[], [], 0],
+  );
+  // Even a mistake in the page could neither insert markup nor send data away.
+  const attempts = await page.evaluate(`Promise.allSettled([
+    (async () => { document.body.innerHTML = '<b>'; })(),
+    fetch('http://localhost:${stage.address.split(':')[1]}/', { mode: 'no-cors' }),
+  ]).then((all) => all.map(({ status }) => status))`);
+  assert.equal(attempts, ['rejected', 'rejected']);
+});
+
+soak('another page can neither read, write, frame nor rebind the console', async () => {
+  if (browser === null) return;
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const own = `http://${stage.address}`;
+  const other = createServer((_, response) => {
+    response.setHeader('content-type', 'text/html').end(`<iframe src="${own}/"></iframe>`);
+  }).listen(0, '127.0.0.1');
+  await new Promise((listening) => other.once('listening', listening));
+  const faults: string[] = [];
+  const { port } = other.address() as AddressInfo;
+  const page = await openPage(browser, `http://evil.example:${port}/`, faults);
+  other.close().closeAllConnections();
+  assert.match(faults.join(), /frame-ancestors/);
+  const body = JSON.stringify({ changes: [{ key: 'a', value: 'b', expected: null }] });
+  const attempts = await page.evaluate(`Promise.allSettled([
+    fetch('${own}/console/events'),
+    fetch('${own}/console/do/write', { method: 'POST', body: '${body}', mode: 'no-cors' }),
+    fetch('${own}/console/do/write', {
+      method: 'POST', body: '${body}', headers: { 'content-type': 'application/json' } }),
+  ]).then((all) => all.map(({ status }) => status))`);
+  assert.equal(attempts, ['rejected', 'rejected', 'rejected']);
+  assert.is((await stage.client.range({ prefix: '' })).count, 0);
+  const rebound = await page.goto(`http://evil.example:${stage.address.split(':')[1]}/`);
+  assert.is(rebound?.status(), 403);
+});
+
+soak('a link signs in once, and leaves no token in the address', async () => {
+  if (browser === null) return;
+  const secret = newSecretText();
+  await using stage = await ConsoleStage.start({ secret });
+  await using client = await connect({ targets: [stage.address], secret });
+  const link = await client.consoleLink();
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/`, faults);
+  await page.getByText('This cluster has a secret').waitFor();
+  assert.equal(await findingsOf(page), []);
+  await page.goto(link);
+  await page.getByText('server1 leads').waitFor();
+  assert.is(page.url(), `http://${stage.address}/`);
+  await page.reload();
+  await page.getByRole('link', { name: 'Actions' }).click();
+  await page.getByText('This console is read-only').waitFor();
+  const thief = await openPage(browser, link, faults);
+  await thief.getByText('This cluster has a secret').waitFor();
+  await page.getByRole('button', { name: 'Sign out' }).click();
+  await page.getByText('This cluster has a secret').waitFor();
+  assert.equal(faults, []);
+});
+
+soak('an open page asks for a login when authentication is turned on', async () => {
+  if (browser === null) return;
+  await using stage = await ConsoleStage.start();
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/`, faults);
+  await page.getByText('server1 leads').waitFor();
+  using _admin = await new AuthClient(stage.address).enable('ann');
+  for (const [name, password, result] of [
+    ['root', 'guess', 'invalid user ID or password'],
+    ['ann', "ann's", 'does not have the role root'],
+    ['root', "root's", 'server1 leads'],
+  ] as const) {
+    await page.getByLabel('User').fill(name);
+    await page.getByLabel('Password').fill(password);
+    await page.keyboard.press('Enter');
+    await page.getByText(result).waitFor();
+    assert.equal(await findingsOf(page), []);
+  }
+  assert.equal(faults, []);
+});
+
+test.run();

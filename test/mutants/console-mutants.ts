@@ -1,0 +1,79 @@
+/**
+ * Mutants of the web console: each lets someone in, or loses a write.
+ */
+
+import type { Mutant } from './mutant.js';
+
+const front = 'src/front/console/console-front.ts';
+const visitor = 'src/front/console/visitor.ts';
+const access = (test: string) => ({ file: 'console/access.test.ts', test });
+
+const all: readonly Omit<Mutant, 'traps'>[] = [
+  {
+    name: 'console-for-any-host',
+    file: front,
+    from: "if (fault !== null) throw new QuorateError('PERMISSION_DENIED', fault);",
+    to: '',
+    killer: access('other pages and other host names'),
+    why: 'a web page reads the keys by DNS rebinding',
+  },
+  {
+    name: 'console-always-writes',
+    file: front,
+    from: "if (mode !== 'write') {",
+    to: 'if (false) {',
+    killer: access('is read-only unless'),
+    why: 'a read-only console changes keys and members',
+  },
+  {
+    name: 'console-link-works-twice',
+    file: front,
+    from: 'this.#links.redeem(token)',
+    to: 'this.#links.find(token)',
+    killer: access('which works once'),
+    why: 'a link in a chat or a terminal lets others in',
+  },
+  {
+    name: 'console-link-without-secret',
+    file: front,
+    from: 'const token = hasSecret ?',
+    to: 'const token = true ?',
+    killer: access('only root gets in'),
+    why: 'anyone gets a session that needs no login',
+  },
+  {
+    name: 'console-ignores-secret',
+    file: visitor,
+    from: 'this.#door.hasSecret && !this.#hasUsers',
+    to: 'false',
+    killer: access('which works once'),
+    why: 'the console of a closed cluster needs no link',
+  },
+  {
+    name: 'console-for-any-user',
+    file: visitor,
+    from: "const root = (): 'root' => 'root';",
+    to: 'const root = () => [];',
+    killer: access('only root gets in'),
+    why: 'a user sees the keys of all others',
+  },
+  {
+    name: 'console-ignores-acl',
+    file: 'src/front/console/znode-space.ts',
+    from: 'return isSignedIn || allows(',
+    to: 'return true || allows(',
+    killer: access('the ACL of a znode'),
+    why: 'anyone reads protected znodes',
+  },
+  {
+    name: 'console-overwrites',
+    file: 'src/front/console/actions.ts',
+    from: 'if (expected !== null) {',
+    to: 'if (false) {',
+    killer: { file: 'console/questions.test.ts', test: 'only over what was seen' },
+    why: 'an edit replaces a change that the operator has never seen',
+  },
+];
+
+/** See the head of the file. */
+export const consoleMutants: readonly Mutant[] = all.map((mutant) => ({ ...mutant, traps: [] }));
