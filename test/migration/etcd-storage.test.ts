@@ -9,10 +9,10 @@ import type { Steps } from '../../src/front/etcd/etcd-context.js';
 import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
 import { Bench } from '../machine/fixtures.js';
 
-/** Has enough old values that new ones would take their memory. */
+/** Every fifth key is written again later. That leaves holes in memory, which new values take. */
 function bench(): Bench {
   const made = new Bench();
-  for (let i = 0; i < 300; i++) made.put(`k${(i * 7) % 100}`, String(i).padEnd(30_000));
+  for (let i = 0; i < 1000; i++) made.put(`k${(i * 7) % 990}`, String(i).padEnd(30_000));
   made.apply({ op: 'grantLease', tag: null, lease: 5, ttlMillis: 9000 });
   made.apply({ op: 'compactKeys', tag: null, revision: 250 });
   return made;
@@ -25,7 +25,7 @@ function results<T>(steps: Steps<T>, made?: Bench): readonly T[] {
   for (const result of steps) {
     if (result !== null) all.push(result);
     if (made === undefined || ++count > 400) continue;
-    made.put(`k${count % 150}`, 'x'.repeat(30_000));
+    made.put(`k${(5 * count) % 1000}`, 'x'.repeat(30_000));
     made.apply({ op: 'grantLease', tag: null, lease: 5 + count, ttlMillis: 9000 });
     made.apply({ op: 'compactKeys', tag: null, revision: made.machine.revision });
   }
