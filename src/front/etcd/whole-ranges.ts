@@ -27,8 +27,8 @@ export function isCutShort(op: KeyOp, result: KeyResult): boolean {
 }
 
 /**
- * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too large
- * even so, or if its revision was compacted meanwhile.
+ * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too
+ * large even so, or if its revision was compacted meanwhile.
  * @param revision the store's after the operation
  */
 export function withWholeRanges<Result extends KeyResult>(

@@ -1,7 +1,7 @@
 /**
  * Alarms that an operator has raised through etcd's API. They stay until they are cleared.
  *
- * Invariant: an alarm takes effect at its place in the log, so all servers refuse the same commands.
+ * Invariant: an alarm takes effect at its place in the log, so all servers refuse the same writes.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';

@@ -1,6 +1,6 @@
 /**
- * The ids and URLs under which etcd's clients see the members. The machine only stores them. Whoever
- * changes them has read them before, and tries again if another change came first.
+ * The ids and URLs under which etcd's clients see the members. The machine only stores them.
+ * Whoever changes them has read them before, and tries again if another change came first.
  */
 
 import type { Listings, SetListings } from '../commands/cluster-commands.js';

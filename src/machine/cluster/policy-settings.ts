@@ -1,8 +1,8 @@
 /**
  * The operator's policy in the log: named settings, such as `voters` = `5`. The machine
- * interprets only the limit of the history; `membership` reads the others. A setting that this version does not know is kept for
- * servers that do. The machine only checks the syntax and the total size, with the same result on
- * every replica.
+ * interprets only the limit of the history; `membership` reads the others. A setting that this
+ * version does not know is kept for servers that do. The machine checks only the syntax and the
+ * total size, with the same result on every replica.
  */
 
 import { keyHistorySetting } from '../../base/limits.js';

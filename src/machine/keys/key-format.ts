@@ -60,8 +60,8 @@ const value = bytes(commandBytesMax, 'value');
 /** Most operations in a part of a transaction when reading. The machine's limit is lower. */
 const opsMax = 0xffff;
 
-/** Deepest nesting of transactions that a reader accepts: as much as etcd allows by default, and low
- * enough for the stack. */
+/** Deepest nesting of transactions that a reader accepts: as much as etcd allows by default, and
+ * low enough for the stack. */
 const depthMax = 129;
 
 const range: Fields<KeyRange> = { key, end: optional(key) };

@@ -179,7 +179,7 @@ const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
-/** Continues a CRC with Castagnoli's polynomial, which Node does not have. Source: RFC 3720, B.4. */
+/** Continues a CRC with Castagnoli's polynomial, which Node lacks. Source: RFC 3720, B.4. */
 function crc32c(bytes: Uint8Array, before: number): number {
   let crc = ~before;
   for (let at = 0; at < bytes.length; at++) {
