@@ -61,6 +61,7 @@ test('every method of a client is described, its arguments in their order', () =
     'close',
     'auth',
     'changeAuth',
+    'consoleLink',
     ...internal,
   ];
   const methods: string[] = [];
