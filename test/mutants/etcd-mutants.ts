@@ -10,6 +10,7 @@ const watch = 'src/front/etcd/watch-service.ts';
 const errors = 'src/front/etcd/etcd-errors.ts';
 const local = 'src/front/base/local-state.ts';
 const worlds = { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' };
+const watchStart = { file: 'etcd/watch-start.test.ts', test: 'cannot catch up begins no watch' };
 const version = { file: 'etcd/etcd-front.test.ts', test: 'the version is that of etcd' };
 
 /** Each broke real clients of another server. The issue is named in `why`. */
@@ -126,7 +127,7 @@ const watches: readonly Omit<Mutant, 'traps'>[] = [
     file: watch,
     from: 'if (local.isCurrent) return',
     to: 'if (local !== null) return',
-    killer: worlds,
+    killer: watchStart,
     why: 'a restarted server sends old changes as new ones',
   },
   {
@@ -134,7 +135,7 @@ const watches: readonly Omit<Mutant, 'traps'>[] = [
     file: watch,
     from: 'this.#call.fail(etcdErrors.stopped);',
     to: 'this.#call.fail(etcdErrors.noLeader);',
-    killer: worlds,
+    killer: watchStart,
     why: "Go's client gives up its watches at a server that has just started",
   },
 ];
