@@ -75,6 +75,7 @@ test('a right password is hashed only once, and makes no other one right', () =>
   bench.finish();
   assert.equal([bench.hashes, new Set(bench.answers)], [1, new Set(['a true'])]);
   for (let i = 0; i < 2; i++) assert.is(bench.attempt('a', 'ann', 'w'), 'a false');
+  assert.is(bench.attempt('a', 'ann', 'a hash of another length'), 'a false');
 });
 
 test('the thread makes and checks hashes of bcrypt, and outlasts an error', async () => {

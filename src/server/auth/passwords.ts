@@ -96,7 +96,9 @@ export class Passwords {
       if (right !== undefined && timingSafeEqual(right, digest)) return checked(true);
       this.#hash(password, hash, (outcome) => {
         if (!outcome.ok) return answer(outcome);
-        const isRight = timingSafeEqual(Buffer.from(outcome.value), Buffer.from(hash));
+        // A client of the library can store any text as a hash.
+        const [made, stored] = [Buffer.from(outcome.value), Buffer.from(hash)];
+        const isRight = made.length === stored.length && timingSafeEqual(made, stored);
         if (isRight) remember(this.#right, hash, digest);
         checked(isRight);
       });
