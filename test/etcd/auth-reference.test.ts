@@ -39,6 +39,10 @@ const differences: Readonly<Record<string, (one: Case) => boolean>> = {
   'whether etcd permits an empty range depends on the shape of a tree (adt/interval_tree.go)': (
     one,
   ) => one.method === 'KV/Range' && isEmpty(one.request) && one.theirs.code === 7,
+  'etcd 3.5.30 checks only the first key of a watch without an end (v3rpc/watch.go)': (one) =>
+    one.method === 'Watch/Watch' &&
+    comparable(one.request).includes('"range_end":"\\u0000"') &&
+    /permission denied/.test(comparable(one.ours)),
   'etcd answers a transaction without keys also without a login (apply/apply_auth.go)': (one) =>
     one.method === 'KV/Txn' && !comparable(one.request).includes('"key"') && one.ours.code === 3,
 };
@@ -50,6 +54,9 @@ function isEmpty({ key, range_end }: Fields): boolean {
   return end > '\0' && end <= from;
 }
 
+/** With more permissions in a role, etcd's sort does not keep the order of those with one key. */
+const grantsMax = 12;
+
 const users = ['root', 'ann', 'bob', 'cy'];
 const roles = ['root', 'r1', 'r2', 'r3'];
 const keys = ['a', 'a\0', 'b', 'bb', 'c', 'd', 'e'];
@@ -57,6 +64,8 @@ const keys = ['a', 'a\0', 'b', 'bb', 'c', 'd', 'e'];
 /** Makes the calls. */
 class Calls {
   readonly #rng: Rng;
+  /** At least the number of permissions of each role. */
+  readonly #grants = new Map<unknown, number>();
   #planned: (readonly [MethodName, Fields])[] = [];
 
   constructor(rng: Rng) {
@@ -81,11 +90,22 @@ class Calls {
     return [this.seldom(5) ? anyone : 'root', ...this.management()];
   }
 
+  isTooMuch(method: MethodName, { name }: Fields): boolean {
+    return method === 'Auth/RoleGrantPermission' && this.#grants.get(name) === grantsMax;
+  }
+
+  succeeded(method: MethodName, { name, role }: Fields): void {
+    if (method === 'Auth/RoleDelete') this.#grants.delete(role);
+    if (method !== 'Auth/RoleGrantPermission') return;
+    this.#grants.set(name, (this.#grants.get(name) ?? 0) + 1);
+  }
+
   /** Adds users and turns authentication on. Random calls would take long for that. */
   #opening(): (readonly [MethodName, Fields])[] {
     const calls: (readonly [MethodName, Fields])[] = [['Auth/AuthEnable', {}]];
     for (const [at, name] of users.slice(0, 3).entries()) {
       const role = roles[at];
+      calls.push(['Auth/RoleDelete', { role }]);
       calls.push(['Auth/UserAdd', { name, password: '1' }], ['Auth/RoleAdd', { name: role }]);
       for (const permType of [0, 1, 2, 2]) {
         calls.push([
@@ -247,6 +267,7 @@ async function compare(clients: readonly AuthClient[]): Promise<ReadonlyMap<stri
   for (let i = 0; i < count; i++) {
     const where = `call ${i} of seed ${seed}`;
     const [user, method, request] = calls.next(isOn);
+    if (calls.isTooMuch(method, request)) continue;
     // Wrong passwords are rare, because Quorate limits them.
     if (isOn && !tokens.has(user) && (passwords.has(user) || i % 100 === 0)) {
       const password = passwords.get(user) ?? 'wrong';
@@ -257,6 +278,7 @@ async function compare(clients: readonly AuthClient[]): Promise<ReadonlyMap<stri
     const [, theirs] = await both(user, method, request, where);
     if (/invalid auth token/.test(comparable(theirs))) tokens.delete(user);
     if (theirs?.code !== 0) continue;
+    calls.succeeded(method, request);
     if (/Enable|Disable/.test(method)) isOn = method === 'Auth/AuthEnable';
     if (/UserAdd|ChangePassword/.test(method))
       passwords.set(String(request['name']), request['password']);

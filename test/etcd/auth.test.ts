@@ -107,6 +107,7 @@ test('a watch ends when its permission is revoked, and gets no later change', ()
     const before = await watch(early, 'ann/a');
     assert.is(await before(), '0 created');
     await root.enable('ann', 'bob');
+    await root.must('KV/Put', { key: bytes('ann/a') });
     assert.is(await before(), '0 user name is empty');
     await root.must('Auth/UserGrantRole', { user: 'ann', role: 'bob' });
     using ann = await new AuthClient(address).logIn('ann');
@@ -117,6 +118,7 @@ test('a watch ends when its permission is revoked, and gets no later change', ()
     for (const key of ['bob/a', 'ann/a']) await root.must('KV/Put', { key: bytes(key) });
     assert.equal([await next(), await next()], ['0 permission denied', '1 1 events']);
     await root.must('Auth/UserChangePassword', { name: 'ann', password: 'new' });
+    await root.must('KV/Put', { key: bytes('ann/a') });
     assert.is(await next(), '1 invalid auth token');
   }));
 
