@@ -214,7 +214,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-closed-cluster-serves-all',
     file: 'src/transport/clients/zookeeper-access.ts',
-    from: "if (hasSecret) return fault('secret');",
+    from: "if (isClosed) return fault('secret');",
     to: '',
     killer: server('a server that is not open'),
     why: 'anyone in the network can fill a cluster that has a secret',
