@@ -179,8 +179,8 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-library-is-root',
-    file: 'src/server/server.ts',
-    from: 'config.secret !== null || stream.isInProcess === true',
+    file: 'src/server/fronts.ts',
+    from: 'hasSecret || stream.isInProcess === true',
     to: 'stream.isOnThisHost',
     killer: atServer('only gets the status'),
     why: 'the library gets around the users of an open cluster',
