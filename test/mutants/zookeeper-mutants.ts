@@ -243,9 +243,9 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-sim-answered-while-cut-off',
-    file: connection,
-    from: 'else this.host.renewals.heard(this, now);',
-    to: 'else renewed(this, now, this.timeoutMillis), this.host.renewals.heard(this, now);',
+    file: connections,
+    from: "if (now >= connection.aliveUntil) connection.close('its session may have expired');",
+    to: 'if (connection.timeoutMillis > 0) connection.aliveUntil = now + connection.timeoutMillis;',
     killer: worlds,
     why: 'two clients hold one lock',
   },
@@ -256,7 +256,7 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
     to:
       'const [ping, isLight] = [this.#in.remaining === 8, this.#request(now)];\n' +
       'if (ping || this.#openWrites > 0) this.#heard(now);',
-    killer: { ...worlds, test: 'expires only if its client is silent' },
+    killer: { ...worlds, test: 'only a silent client loses' },
     why: 'a client that only reads sends no pings, and loses its session',
   },
   {

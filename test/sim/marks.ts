@@ -106,6 +106,7 @@ export const markNames = [
   'etcd lock passed on',
   'zookeeper session ended',
   'zookeeper session lost',
+  'zookeeper connection lost',
   'zookeeper event found after a move',
   'zookeeper write of an old connection',
   'puts shared an entry',

@@ -40,6 +40,8 @@ export class ZooKeeperClient {
   #moodEndsAt = 0;
   /** Whether its session has ever been without requests for long. */
   #wasSilent = false;
+  /** Whether it has given the server a reason to close this connection, or closes it itself. */
+  #expectsClose = false;
   #heardAt = 0;
   #open = 0;
   #texts = 0;
@@ -83,6 +85,7 @@ export class ZooKeeperClient {
     }
     if (this.#mood === 'silent' && !isResting) {
       this.#wasSilent = true;
+      this.#expectsClose = true;
       return;
     }
     // It is more patient than real clients, so that the server must protect it.
@@ -109,7 +112,9 @@ export class ZooKeeperClient {
     if (rng.below(200) === 0) {
       this.#send({ op: 'closeSession' });
       this.#wasSilent = true;
+      this.#expectsClose = true;
     } else if (this.#mood === 'moving') {
+      this.#expectsClose = true;
       // The server does not learn of it, and still sends the open writes.
       this.process.after(rng.below(10), () => {
         link?.close();
@@ -154,7 +159,7 @@ export class ZooKeeperClient {
   #dial(): void {
     if (this.#isDialling) return;
     const { process } = this;
-    const { network, trace } = this.#world;
+    const { network, trace, marks } = this.#world;
     const address = this.#pick(this.#world.addresses());
     this.#isDialling = true;
     network.dial({ host: this.#host, process }, address, 'zookeeper', dialMillisMax, (end) => {
@@ -165,13 +170,15 @@ export class ZooKeeperClient {
       const timeoutMillis = this.#pick(timeouts);
       const link = new ZkClient(new SimSocket(end, network), { ...own, timeoutMillis });
       this.#link = link;
+      this.#expectsClose = false;
       this.#heardAt = process.monotonicMillis();
       link.onEvent = (event) => this.#world.checkers.check(() => this.#judge?.event(event));
       link.onSession = (session) => {
         if (session !== null) this.#world.checkers.check(() => this.#connected(link, session));
       };
       link.onClose = () => {
-        if (this.#link === link) this.#link = null;
+        this.#link = null;
+        if (!this.#expectsClose && !this.#hasSynced) marks.hit('zookeeper connection lost');
       };
     });
   }
@@ -185,6 +192,7 @@ export class ZooKeeperClient {
       marks.hit(this.#wasSilent ? 'zookeeper session ended' : 'zookeeper session lost');
       this.#session = null;
       this.#judge = null;
+      this.#expectsClose = true;
       return link.close();
     }
     demand(Number(session.id) === id, () => `${name} gets session ${session.id}, not ${id}`);

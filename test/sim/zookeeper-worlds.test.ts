@@ -49,6 +49,7 @@ test('clients of ZooKeeper get what they are promised, while servers fail', asyn
   }
   const wanted = [
     'zookeeper session lost',
+    'zookeeper connection lost',
     'zookeeper event found after a move',
     'zookeeper write of an old connection',
     'session command repeated',
@@ -56,10 +57,11 @@ test('clients of ZooKeeper get what they are promised, while servers fail', asyn
   for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
 });
 
-test('without faults, a session expires only if its client is silent', async () => {
+test('without faults, only a silent client loses its connection or its session', async () => {
   const marks = await play(1, []);
   assert.ok(marks.count('zookeeper session ended') > 0);
   assert.is(marks.count('zookeeper session lost'), 0);
+  assert.is(marks.count('zookeeper connection lost'), 0);
 });
 
 test.run();

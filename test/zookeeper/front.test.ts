@@ -260,6 +260,15 @@ test('a request or a reply over its limit ends the connection, and so does a slo
   assert.ok(slowHello.destroyed);
 });
 
+test('only one getEphemerals at a time waits for a write', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  const before = stage.commands.length;
+  const list: Request = { op: 'getEphemerals' };
+  const answers = stage.ask(client, create('/a', { flags: 1 }), list, create('/b'), list);
+  assert.equal([answers[3]?.names, stage.commands.length], [['/a'], before + 2]);
+});
+
 test('requests may arrive byte by byte', () => {
   const stage = new FrontStage();
   const client = stage.one.connect();

@@ -87,13 +87,14 @@ test('servers report their roles, and clients of followers do not notice a new l
   withFolder(async (folder) => {
     const peers: string[] = [];
     while (peers.length < 3) peers.push(`127.0.0.1:${await freePort()}`);
-    const servers = await Promise.all(
-      peers.map((listen, at) => start(folder, { id: `s${at}`, listen, peers, expect: 3 })),
-    );
+    const servers: Awaited<ReturnType<typeof start>>[] = [];
     try {
+      for (const [at, listen] of peers.entries()) {
+        servers.push(await start(folder, { id: `s${at}`, listen, peers, expect: 3 }));
+      }
       for (const server of servers) {
         // The library waits until the server has a leader.
-        await using native = await connect({ server });
+        await using native = await connect({ server, timeoutMillis: 60_000 });
         await native.put('ready', 'yes');
       }
       const clients = await Promise.all(peers.map((address) => ZkClient.connect(address)));

@@ -308,6 +308,8 @@ export class Connection implements Reader, Renewed {
     const phase = this.#phase;
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
     if (this.#open.length >= openMax || this.#openBytes >= openBytesMax) return false;
+    // This read can take long and still have a short reply. Many would block the machine.
+    if (this.#open.last()?.request.kind === 'ephemerals') return false;
     return this.out.length < unsentBytesPause && !this.host.batches.isBusy;
   }
 
