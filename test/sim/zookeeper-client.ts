@@ -15,7 +15,7 @@ import { ZooKeeperJudge } from './zookeeper-judge.js';
 
 const dialMillisMax = 1000;
 
-/** Most open requests. */
+/** With this many open requests it only pings. */
 const openMax = 12;
 
 /** Timeouts of sessions, milliseconds. The short one can end before a server misses its leader. */
@@ -91,8 +91,9 @@ export class ZooKeeperClient {
     // It is more patient than real clients, so that the server must protect it.
     if (now - this.#heardAt > 5000) this.#link?.close();
     if (this.#link === null) return this.#dial();
-    if (this.#link.session === null || this.#open >= openMax) return;
-    if (isResting) {
+    if (this.#link.session === null || this.#open >= 2 * openMax) return;
+    if (this.#open >= openMax) this.#send({ op: 'ping' });
+    else if (isResting) {
       this.#send({ op: 'sync', path: '/' }, () => {
         this.#hasSynced = true;
       });
@@ -178,7 +179,8 @@ export class ZooKeeperClient {
       };
       link.onClose = () => {
         this.#link = null;
-        if (!this.#expectsClose && !this.#hasSynced) marks.hit('zookeeper connection lost');
+        const isExpected = link.session === null || this.#expectsClose || this.#hasSynced;
+        if (!isExpected) marks.hit('zookeeper connection lost');
       };
     });
   }
