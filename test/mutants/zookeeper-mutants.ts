@@ -246,7 +246,7 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
     file: connections,
     from: "if (now >= connection.aliveUntil) connection.close('its session may have expired');",
     to: 'if (connection.timeoutMillis > 0) connection.aliveUntil = now + connection.timeoutMillis;',
-    killer: worlds,
+    killer: { ...worlds, test: 'a server that is cut off' },
     why: 'two clients hold one lock',
   },
   {

@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { sample } from '../soak.js';
 import { calmSwarm } from './many-servers.js';
 import { Marks } from './marks.js';
+import { blockWays } from './network-faults.js';
 import { inMacroTask } from './scheduler.js';
 import { type FaultClass, overlapClass, zooKeeperClass } from './swarm.js';
 import { World } from './world.js';
@@ -22,7 +23,11 @@ const mixes: readonly (readonly FaultClass[])[] = [
   ['power', 'partition', 'oneway', 'pause'],
 ];
 
-async function play(seed: number, faults: readonly FaultClass[]): Promise<Marks> {
+async function play(
+  seed: number,
+  faults: readonly FaultClass[],
+  direct: (world: World) => void = () => {},
+): Promise<Marks> {
   const calm = calmSwarm(servers);
   // Slow answers leave many writes under way when a fault strikes.
   const latencyMillisSpread = faults.length === 0 ? 5 : 40;
@@ -36,6 +41,7 @@ async function play(seed: number, faults: readonly FaultClass[]): Promise<Marks>
       workload: { ...calm.workload, pauseMillis: 60 },
     },
   );
+  direct(world);
   await inMacroTask(() => world.run(seconds)).catch((error: Error) => {
     throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
   });
@@ -62,6 +68,20 @@ test('without faults, only a silent client loses its connection or its session',
   assert.ok(marks.count('zookeeper session ended') > 0);
   assert.is(marks.count('zookeeper session lost'), 0);
   assert.is(marks.count('zookeeper connection lost'), 0);
+});
+
+test('a server that is cut off stops answering before its sessions expire', async () => {
+  const marks = await play(1, [], ({ scheduler, network, hosts }) => {
+    for (let turn = 0; turn < 6; turn++) {
+      scheduler.at(2000 + turn * 3500, null, () => {
+        const alone = hosts[turn % servers]?.number ?? 0;
+        const others = hosts.map(({ number }) => number).filter((number) => number !== alone);
+        const ways = others.flatMap((other) => [[alone, other] as const, [other, alone] as const]);
+        scheduler.at(scheduler.nowMillis + 3000, null, blockWays(network, ways));
+      });
+    }
+  });
+  assert.ok(marks.count('zookeeper connection lost') > 0);
 });
 
 test.run();
