@@ -33,7 +33,7 @@ import type { ZnodeRow, ZnodeSession } from './znode-rows.js';
 import { type SharedAcl, Znode, ZnodeTree } from './znode-tree.js';
 
 /** Most sessions. `freeze` copies them, which takes a few milliseconds at this number. */
-export const znodeSessionsMax = 100_000;
+const znodeSessionsMax = 100_000;
 
 /** The length of a session's password, bytes. */
 export const passwordBytes = 16;
