@@ -49,7 +49,9 @@ function activityOf(
   const learners = names(({ role }) => role === 'learner');
   const standbys = names(({ role, health }) => role === 'standby' && health === 'alive');
   // That the number of voters is as wanted explains no wait.
-  const rules = plan.reason.split('; ').filter((rule) => !/^(?:there are already |$)/.test(rule));
+  const rules = plan.reason
+    .split('; ')
+    .filter((rule) => !/^(?:there are already |the number of voters is kept odd|$)/.test(rule));
   const why = rules.length === 0 ? '' : `: ${rules.join('; ')}`;
   if (down !== '') {
     const isVoterDown = names(({ role, health }) => role === 'voter' && health !== 'alive') !== '';

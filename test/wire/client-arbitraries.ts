@@ -80,7 +80,12 @@ export const request: fc.Arbitrary<ClientRequest> = fc.oneof(
   fc.record({ type: fc.constant('transferLeader' as const), id, to: line }),
   fc.record({ type: fc.constant('removeMember' as const), id, name: line, force: fc.boolean() }),
   fc.record({
-    type: fc.constantFrom('plan' as const, 'history' as const, 'policy' as const),
+    type: fc.constantFrom(
+      'plan' as const,
+      'history' as const,
+      'policy' as const,
+      'consoleLink' as const,
+    ),
     id,
   }),
   fc.record({ type: fc.constantFrom('why' as const, 'leave' as const), id, name: line }),

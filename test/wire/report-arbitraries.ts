@@ -33,6 +33,7 @@ export const plan: fc.Arbitrary<PlanReport> = fc.record({
   now: quorum,
   during: fc.option(fc.record({ old: quorum, next: quorum })),
   after: fc.option(quorum),
+  lags: fc.array(fc.record({ memberId: fc.nat(), entries: fc.nat() }), { maxLength: 3 }),
 });
 
 /** The state of one server. */
