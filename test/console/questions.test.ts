@@ -45,7 +45,7 @@ test('a folder has its keys and the folders below it, without deleted ones', asy
   );
 });
 
-test('long lists come in parts, with each key once; a search pauses for others', async () => {
+test('folders, exports and searches come in parts, with each key once', async () => {
   const keys = Array.from({ length: sample(3000, 100_000) }, (_, at) => `many/${1e6 + at}`);
   for (let at = 0; at < keys.length; at += 3000) {
     const put = (key: string) => stage.client.put(key, `${'.'.repeat(200)}Value ${key.at(-1)}`);
