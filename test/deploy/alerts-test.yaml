@@ -3,185 +3,245 @@ rule_files: [../../docs/deploy/monitoring/alerts.yaml]
 tests:
   - interval: 1m
     input_series:
-      - { series: 'up{job="bad",instance="bad"}', values: '1 1 0x30' }
-      - { series: 'quorate_info{job="bad",instance="bad"}', values: '1 1 stale' }
-      - { series: 'up{job="good",instance="good"}', values: '1x32' }
-      - { series: 'quorate_info{job="good",instance="good"}', values: '1x32' }
+      - { series: 'up{job="bad",instance="bad"}', values: "1 1 0x30" }
+      - { series: 'quorate_info{job="bad",instance="bad"}', values: "1 1 stale" }
+      - { series: 'up{job="good",instance="good"}', values: "1x32" }
+      - { series: 'quorate_info{job="good",instance="good"}', values: "1x32" }
     alert_rule_test:
       - eval_time: 5m
         alertname: QuorateServerDown
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: warning }
             exp_annotations:
-              summary: 'bad does not answer.'
-              hint: 'Start the server again. If it is lost, start a new one: the cluster replaces the old member.'
+              summary: "bad does not answer."
+              hint: "Start the server again. If it is lost, start a new one: the cluster replaces the old member."
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_has_leader{job="bad",instance="bad"}', values: '1 0x30' }
-      - { series: 'quorate_has_leader{job="good",instance="good"}', values: '1x4 0 1x30' }
+      - { series: 'quorate_has_leader{job="bad",instance="bad"}', values: "1 0x30" }
+      - { series: 'quorate_has_leader{job="good",instance="good"}', values: "1x4 0 1x30" }
     alert_rule_test:
       - eval_time: 5m
         alertname: QuorateNoLeader
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: critical }
             exp_annotations:
-              summary: 'bad has no leader, so it accepts no writes.'
+              summary: "bad has no leader, so it accepts no writes."
               hint: 'Run "quorate status". It names the servers that must come back.'
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_fault_tolerance{job="bad",instance="bad"}', values: '0x30' }
-      - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: '1x30' }
-      - { series: 'quorate_fault_tolerance{job="good",instance="good"}', values: '1x30' }
-      - { series: 'quorate_is_leader{job="good",instance="good"}', values: '1x30' }
+      - { series: 'quorate_fault_tolerance{job="bad",instance="bad"}', values: "0x30" }
+      - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x30" }
+      - { series: 'quorate_fault_tolerance{job="good",instance="good"}', values: "1x30" }
+      - { series: 'quorate_is_leader{job="good",instance="good"}', values: "1x30" }
     alert_rule_test:
       - eval_time: 6m
         alertname: QuorateNoFaultTolerance
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: warning }
             exp_annotations:
-              summary: 'The next failure stops the cluster.'
-              hint: 'Start the servers that are down, or add servers. Do not restart any other server now.'
+              summary: "The next failure stops the cluster."
+              hint: "Start the servers that are down, or add servers. Do not restart any other server now."
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_leader_changes_total{job="bad",instance="bad"}', values: '1+1x30' }
-      - { series: 'quorate_leader_changes_total{job="good",instance="good"}', values: '1x10 2x20' }
+      - { series: 'quorate_leader_changes_total{job="bad",instance="bad"}', values: "1+1x30" }
+      - { series: 'quorate_leader_changes_total{job="good",instance="good"}', values: "1x10 2x20" }
     alert_rule_test:
       - eval_time: 20m
         alertname: QuorateFrequentElections
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: warning }
             exp_annotations:
-              summary: 'bad has seen many leaders in 15 minutes.'
-              hint: 'Look at the timeline in the console. Slow disks, lost packets and busy CPUs cause elections.'
+              summary: "bad has seen many leaders in 15 minutes."
+              hint: "Look at the timeline in the console. Slow disks, lost packets and busy CPUs cause elections."
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_alarm{job="bad",instance="bad"}', values: '1x30' }
-      - { series: 'quorate_alarm{job="good",instance="good"}', values: '0x30' }
+      - { series: 'quorate_alarm{job="bad",instance="bad"}', values: "1x30" }
+      - { series: 'quorate_alarm{job="good",instance="good"}', values: "0x30" }
     alert_rule_test:
       - eval_time: 5m
         alertname: QuorateAlarm
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: critical }
             exp_annotations:
-              summary: 'bad has a full disk, damaged data or too little memory.'
+              summary: "bad has a full disk, damaged data or too little memory."
               hint: 'Run "quorate status" at this server. It says what to do.'
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_used_bytes{job="bad",instance="bad",of="state"}', values: '75x30' }
-      - { series: 'quorate_limit_bytes{job="bad",instance="bad",of="state"}', values: '100x30' }
-      - { series: 'quorate_used_bytes{job="good",instance="good",of="state"}', values: '65x30' }
-      - { series: 'quorate_limit_bytes{job="good",instance="good",of="state"}', values: '100x30' }
+      - { series: 'quorate_used_bytes{job="bad",instance="bad",of="state"}', values: "75x30" }
+      - { series: 'quorate_limit_bytes{job="bad",instance="bad",of="state"}', values: "100x30" }
+      - { series: 'quorate_used_bytes{job="good",instance="good",of="state"}', values: "65x30" }
+      - { series: 'quorate_limit_bytes{job="good",instance="good",of="state"}', values: "100x30" }
     alert_rule_test:
       - eval_time: 15m
         alertname: QuorateDataNearLimit
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, of: state, severity: warning }
             exp_annotations:
-              summary: 'The data on bad uses more than 70 % of its limit.'
-              hint: 'Delete keys or trim streams, or raise state-bytes-max on all servers.'
+              summary: "The data on bad uses more than 70 % of its limit."
+              hint: "Delete keys or trim streams, or raise state-bytes-max on all servers."
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_log_sync_duration_seconds_bucket{job="bad",instance="bad",le="0.008"}', values: '0+50x30' }
-      - { series: 'quorate_log_sync_duration_seconds_bucket{job="bad",instance="bad",le="1.024"}', values: '0+100x30' }
-      - { series: 'quorate_log_sync_duration_seconds_bucket{job="bad",instance="bad",le="+Inf"}', values: '0+100x30' }
-      - { series: 'quorate_log_sync_duration_seconds_bucket{job="good",instance="good",le="0.008"}', values: '0+100x30' }
-      - { series: 'quorate_log_sync_duration_seconds_bucket{job="good",instance="good",le="1.024"}', values: '0+100x30' }
-      - { series: 'quorate_log_sync_duration_seconds_bucket{job="good",instance="good",le="+Inf"}', values: '0+100x30' }
+      - {
+          series: 'quorate_log_sync_duration_seconds_bucket{job="bad",instance="bad",le="0.008"}',
+          values: "0+50x30",
+        }
+      - {
+          series: 'quorate_log_sync_duration_seconds_bucket{job="bad",instance="bad",le="1.024"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_log_sync_duration_seconds_bucket{job="bad",instance="bad",le="+Inf"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_log_sync_duration_seconds_bucket{job="good",instance="good",le="0.008"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_log_sync_duration_seconds_bucket{job="good",instance="good",le="1.024"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_log_sync_duration_seconds_bucket{job="good",instance="good",le="+Inf"}',
+          values: "0+100x30",
+        }
     alert_rule_test:
       - eval_time: 20m
         alertname: QuorateSlowDisk
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: warning }
             exp_annotations:
-              summary: 'Writes to the log of bad take more than 250 ms.'
-              hint: 'Give the data folder a faster disk, or one that no other program uses.'
+              summary: "Writes to the log of bad take more than 250 ms."
+              hint: "Give the data folder a faster disk, or one that no other program uses."
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="0.008"}', values: '0+50x30' }
-      - { series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="1.024"}', values: '0+100x30' }
-      - { series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="+Inf"}', values: '0+100x30' }
-      - { series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="0.008"}', values: '0+100x30' }
-      - { series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="1.024"}', values: '0+100x30' }
-      - { series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="+Inf"}', values: '0+100x30' }
+      - {
+          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="0.008"}',
+          values: "0+50x30",
+        }
+      - {
+          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="1.024"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="+Inf"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="0.008"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="1.024"}',
+          values: "0+100x30",
+        }
+      - {
+          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="+Inf"}',
+          values: "0+100x30",
+        }
     alert_rule_test:
       - eval_time: 20m
         alertname: QuorateSlowWrites
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: warning }
             exp_annotations:
-              summary: 'Writes at bad take more than 500 ms.'
-              hint: 'Compare the sync times, the round trips and the delay of the event loop in the dashboard.'
+              summary: "Writes at bad take more than 500 ms."
+              hint: "Compare the sync times, the round trips and the delay of the event loop in the dashboard."
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_proposals_failed_total{job="bad",instance="bad"}', values: '0+100x30' }
-      - { series: 'quorate_proposals_failed_total{job="good",instance="good"}', values: '0 900x30' }
+      - { series: 'quorate_proposals_failed_total{job="bad",instance="bad"}', values: "0+100x30" }
+      - { series: 'quorate_proposals_failed_total{job="good",instance="good"}', values: "0 900x30" }
     alert_rule_test:
       - eval_time: 20m
         alertname: QuorateFailingWrites
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: warning }
             exp_annotations:
-              summary: 'Writes at bad fail again and again.'
+              summary: "Writes at bad fail again and again."
               hint: 'Look at the results in quorate_requests_total, and run "quorate status".'
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_member_missing_entries{job="bad",instance="bad",member="b"}', values: '200000x30' }
-      - { series: 'quorate_member_missing_entries{job="good",instance="good",member="b"}', values: '500x30' }
+      - {
+          series: 'quorate_member_missing_entries{job="bad",instance="bad",member="b"}',
+          values: "200000x30",
+        }
+      - {
+          series: 'quorate_member_missing_entries{job="good",instance="good",member="b"}',
+          values: "500x30",
+        }
     alert_rule_test:
       - eval_time: 15m
         alertname: QuorateMemberBehind
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, member: b, severity: warning }
             exp_annotations:
-              summary: 'b is far behind the leader.'
+              summary: "b is far behind the leader."
               hint: 'Run "quorate members why" with its name. Check its disk and its network.'
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_overflows_total{job="bad",instance="bad",of="requests"}', values: '0+1x30' }
-      - { series: 'quorate_overflows_total{job="good",instance="good",of="requests"}', values: '0 7x30' }
+      - {
+          series: 'quorate_overflows_total{job="bad",instance="bad",of="requests"}',
+          values: "0+1x30",
+        }
+      - {
+          series: 'quorate_overflows_total{job="good",instance="good",of="requests"}',
+          values: "0 7x30",
+        }
     alert_rule_test:
       - eval_time: 20m
         alertname: QuorateLimitReached
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, of: requests, severity: warning }
             exp_annotations:
-              summary: 'bad keeps reaching the limit requests.'
+              summary: "bad keeps reaching the limit requests."
               hint: 'Find this name under "Limits" in docs/operating.md.'
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_member_clock_offset_seconds{job="bad",instance="bad",member="b"}', values: '-3x30' }
-      - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: '1x30' }
-      - { series: 'quorate_member_clock_offset_seconds{job="good",instance="good",member="b"}', values: '0.1x30' }
-      - { series: 'quorate_is_leader{job="good",instance="good"}', values: '1x30' }
+      - {
+          series: 'quorate_member_clock_offset_seconds{job="bad",instance="bad",member="b"}',
+          values: "-3x30",
+        }
+      - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x30" }
+      - {
+          series: 'quorate_member_clock_offset_seconds{job="good",instance="good",member="b"}',
+          values: "0.1x30",
+        }
+      - { series: 'quorate_is_leader{job="good",instance="good"}', values: "1x30" }
     alert_rule_test:
       - eval_time: 10m
         alertname: QuorateClockOffset
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, member: b, severity: warning }
             exp_annotations:
-              summary: 'The clock of b is wrong by more than a second.'
-              hint: 'Check its time service (NTP).'
+              summary: "The clock of b is wrong by more than a second."
+              hint: "Check its time service (NTP)."
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_backup_age_seconds{job="bad",instance="bad",by="b"}', values: '100000x30' }
-      - { series: 'quorate_backup_age_seconds{job="good",instance="good",by="b"}', values: '3000x30' }
+      - {
+          series: 'quorate_backup_age_seconds{job="bad",instance="bad",by="b"}',
+          values: "100000x30",
+        }
+      - {
+          series: 'quorate_backup_age_seconds{job="good",instance="good",by="b"}',
+          values: "3000x30",
+        }
     alert_rule_test:
       - eval_time: 15m
         alertname: QuorateOldBackup
         exp_alerts:
           - exp_labels: { job: bad, severity: warning }
             exp_annotations:
-              summary: 'The last good backup is more than a day old.'
-              hint: 'The log of the servers with backup-every says why backups fail.'
+              summary: "The last good backup is more than a day old."
+              hint: "The log of the servers with backup-every says why backups fail."
