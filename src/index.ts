@@ -53,6 +53,7 @@ export type {
   StreamReadOptions,
   StreamsOptions,
   StreamsResult,
+  ZnodeFence,
 } from './client/types/calls.js';
 export type { ConsumeOptions, Job, JobHandler, RetryOptions } from './client/types/group-shapes.js';
 export type {

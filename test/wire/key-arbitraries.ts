@@ -93,7 +93,10 @@ const conditions: fc.Arbitrary<AppendConditions> = fc
       expectSeq: condition,
       fence: condition,
       view: condition,
-      claim: fc.record({ key: bytes, createRevision: counter }),
+      claim: fc.record(
+        { key: bytes, createRevision: counter, isZnode: fc.constant(true) },
+        { requiredKeys: ['key', 'createRevision'] },
+      ),
       lastOfKey: counter,
     },
     { requiredKeys: ['expectSeq', 'fence', 'view'] },

@@ -44,6 +44,7 @@ interface AppendFlags extends DataFlags, IdempotencyFlags {
   readonly expectSeq?: number;
   readonly expectLast?: number;
   readonly fence?: number;
+  readonly znode?: string;
   readonly view?: number;
 }
 
@@ -63,6 +64,7 @@ function addAppend(program: Command, stream: string): void {
         .conflicts('expectSeq'),
     )
     .option('--fence <n>', 'only if the stream has seen no greater fencing token', readCount)
+    .option('--znode <path>', 'only if this znode exists, and --fence is its czxid', readName)
     .option('--view <n>', 'only if this is the newest view, and it is open', readCount);
   addDataOptions(addIdempotency(append))
     .addHelpText(
@@ -76,6 +78,7 @@ function addAppend(program: Command, stream: string): void {
         'append paid -s orders --key order7 --expect-last 12',
         'append remind -s jobs --delay 1h --idempotency-key remind-ann',
         'append -c hello -s orders --fence 7 --view 2',
+        'append -c hello --znode /lock/n0000000003 --fence 912',
       ),
     )
     .action(async (_data: unknown, _options: unknown, command: Command) => {
@@ -96,7 +99,9 @@ function addAppend(program: Command, stream: string): void {
 
 /** @param isLines each line of standard input is a record. @throws UsageError */
 function appendOptions(flags: AppendFlags, isLines: boolean): AppendOptions {
-  const { stream, key, delay, expectLast, fence, view, idempotencyKey } = flags;
+  const { stream, key, delay, expectLast, fence, znode, view, idempotencyKey } = flags;
+  if (znode !== undefined && fence === undefined)
+    throw new UsageError('--znode needs its czxid as --fence');
   if (expectLast !== undefined && key === undefined)
     throw new UsageError('--expect-last needs --key');
   if (expectLast !== undefined && isLines)
@@ -104,7 +109,7 @@ function appendOptions(flags: AppendFlags, isLines: boolean): AppendOptions {
   const expectSeq = expectLast === undefined ? flags.expectSeq : { lastOfKey: expectLast };
   return {
     ...defined({ stream, key, delayMillis: delay, expectSeq, view, idempotencyKey }),
-    ...(fence === undefined ? heldFence() : { fence }),
+    ...(fence === undefined ? heldFence() : { fence: znode ? { znode, token: fence } : fence }),
   };
 }
 

@@ -37,7 +37,7 @@ import type {
 } from '../../machine/commands/key-commands.js';
 import type { WatchRequest } from '../../wire/client/client-messages.js';
 import { key, line, ownBytes, prefix, streamName } from '../support/bytes.js';
-import type { AppendOpOptions, Data, Fence, LeaseGranted } from '../types/calls.js';
+import type { AppendOpOptions, Data, Fence, LeaseGranted, ZnodeFence } from '../types/calls.js';
 import type {
   KeyAction,
   KeyCondition,
@@ -130,6 +130,17 @@ export const claim: Kind<Fence, Claim> = {
   },
 };
 
+/** What fences an append: the same, or a znode. */
+const appendClaim: Kind<Fence | ZnodeFence, Claim> = {
+  wants: `${claim.wants}, or a znode and its czxid`,
+  read: (given) => {
+    const { znode, token } = (given ?? {}) as Partial<ZnodeFence>;
+    if (typeof znode !== 'string') return claim.read(given);
+    const read = claim.read({ key: znode, token });
+    return read && { ...read, isZnode: true };
+  },
+};
+
 /** A time to live, milliseconds. */
 export const ttl = wholeFrom(1, leaseTtlMillisMax);
 
@@ -147,7 +158,7 @@ export const appendOpOptions = {
   expectSeq: stated(
     either(count, objectOf<{ readonly lastOfKey: number }>()({ lastOfKey: required(whole) })),
   ),
-  fence: stated(either(count, claim)),
+  fence: stated(either(count, appendClaim)),
   view: stated(count),
 };
 

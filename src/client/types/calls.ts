@@ -31,6 +31,14 @@ export interface Fence {
   readonly token: number;
 }
 
+/** What protects an append: a lock or leadership of a ZooKeeper client. */
+export interface ZnodeFence {
+  /** The path of its node. */
+  readonly znode: string;
+  /** The czxid of that node. */
+  readonly token: number;
+}
+
 /** Options of calls about a stream. */
 export interface StreamOptions extends CallOptions {
   /** Name of the stream. @default 'log' */
@@ -66,8 +74,8 @@ export interface AppendOpOptions {
   readonly expectSeq?: number | { readonly lastOfKey: number };
   /** A lock or leadership that the writer holds: FENCED after it is lost. Or a number chosen by the
    * writer, at least 1: FENCED after a greater one was used on the stream; `hints.expected` is the
-   * greatest. */
-  readonly fence?: number | Fence;
+   * greatest. Or a znode: FENCED after it is deleted. */
+  readonly fence?: number | Fence | ZnodeFence;
   /** The view that the records belong to. SEALED if it is sealed; `hints.expected` is where it
    * ended. CONFLICT if it is not open yet. */
   readonly view?: number;

@@ -68,6 +68,8 @@ export interface Claim {
   readonly key: Uint8Array;
   /** The revision that created the key. */
   readonly createRevision: number;
+  /** Only for appends: `key` is the path of a znode, and `createRevision` is its czxid. */
+  readonly isZnode?: boolean;
 }
 
 /** Appends records to a stream, all or none, with consecutive sequence numbers. In a transaction,

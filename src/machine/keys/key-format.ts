@@ -224,7 +224,7 @@ const conditions = record<AppendConditions>({
   expectSeq: optional(u64),
   fence: optional(u64),
   view: optional(u64),
-  claim: maybe(record<Claim>({ key, createRevision: u64 })),
+  claim: maybe(record<Claim>({ key, createRevision: u64, isZnode: maybe(flag) })),
   lastOfKey: maybeNumber,
 });
 const append = record<Omit<AppendOp, 'op'>>({

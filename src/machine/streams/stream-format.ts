@@ -3,9 +3,10 @@
  * commands, so they are encoded and decoded by hand, with records as views. After op and version
  * they contain (little-endian):
  *
- *     tag · flags u8 (1 expectSeq, 2 fence, 4 view, 8 claim, 16 lastOfKey, 32 delay, 64 key) · the
- *     numbers, u64 each (of a claim its create revision) · key of the claim (u32 length) · key of
- *     the records (u32 length, UTF-8) · stream (the same) · count u32 · end u32 × count · records
+ *     tag · flags u8 (1 expectSeq, 2 fence, 4 view, 8 claim, 16 lastOfKey, 32 delay, 64 key,
+ *     128 the claim is for a znode) · the numbers, u64 each (of a claim its create revision) · key
+ *     of the claim (u32 length) · key of the records (u32 length, UTF-8) · stream (the same) ·
+ *     count u32 · end u32 × count · records
  *
  * `end` is where a record ends within `records`, so that each one is found in one step. All errors
  * are WireErrors.
@@ -70,6 +71,7 @@ const hasClaim = 8;
 const hasLastOfKey = 16;
 const hasDelay = 32;
 const hasKey = 64;
+const claimsZnode = 128;
 
 /** The optional fields of an append. */
 type AppendOptions = Pick<AppendOp, 'key' | 'delayMillis' | 'conditions'>;
@@ -167,6 +169,7 @@ function flagsOf({ key, delayMillis, conditions }: AppendOptions): number {
     (fence === null ? 0 : hasFence) |
     (view === null ? 0 : hasView) |
     (claim === undefined ? 0 : hasClaim) |
+    (claim?.isZnode ? claimsZnode : 0) |
     (lastOfKey === undefined ? 0 : hasLastOfKey)
   );
 }
@@ -206,7 +209,11 @@ function optionsOf(bytes: Uint8Array): AppendOptions | null {
   const conditions = {
     ...always,
     ...(createRevision !== null && {
-      claim: { key: reader.bytes(commandBytesMax, 'key'), createRevision },
+      claim: {
+        key: reader.bytes(commandBytesMax, 'key'),
+        createRevision,
+        ...((flags & claimsZnode) !== 0 && { isZnode: true }),
+      },
     }),
     ...(lastOfKey !== null && { lastOfKey }),
   };
@@ -231,7 +238,8 @@ function nameOfAppend(bytes: Uint8Array): number {
 /** The size of the optional fields with their flags. */
 function optionsLength(bytes: Uint8Array, at: number): number {
   const flags = bytes[at] ?? 0;
-  if (flags >= 2 * hasKey) throw new WireError(`an append with flags ${flags}`);
+  if ((flags & (claimsZnode | hasClaim)) === claimsZnode)
+    throw new WireError(`an append with flags ${flags}`);
   let length = 1 + numberBytes(flags);
   if ((flags & hasClaim) !== 0) length += 4 + u32At(bytes, at + length);
   if ((flags & hasKey) !== 0) length += 4 + u32At(bytes, at + length);

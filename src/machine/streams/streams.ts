@@ -70,6 +70,7 @@ const streamCost = 1500;
 interface StreamParts {
   /** Returns why a claim does not hold; null: it holds. */
   readonly keys: { claimFault(claim: Claim): ErrorInfo | null };
+  readonly znodes: StreamParts['keys'];
   readonly groups: {
     delay(stream: string, seq: number, delayMillis: number): void;
     trimmed(stream: string, firstSeq: number): void;
@@ -321,7 +322,8 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   #appendFault(append: AppendOp, stream: Stream | undefined): ErrorInfo | null {
     const { conditions } = append;
     const claim = conditions?.claim;
-    const held = claim === undefined ? null : this.#parts.keys.claimFault(claim);
+    const holders = claim?.isZnode ? this.#parts.znodes : this.#parts.keys;
+    const held = claim === undefined ? null : holders.claimFault(claim);
     const fault = held ?? recordsFault(append);
     if (fault !== null) return fault;
     // The names of existing streams were checked at their creation.

@@ -8,10 +8,13 @@
  * write before its result, and both before the next write is applied.
  */
 
+import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
+import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
+import type { Claim } from '../commands/key-commands.js';
 import {
   type ConnectSession,
   type WriteZnodes,
@@ -133,6 +136,13 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
       else this.#write(meta, write, isFull);
     }
     return { kind: 'znodesWritten', zxid: this.#zxid, index: meta.index, term: meta.term };
+  }
+
+  /** Returns the error for a claim that does not hold; null: its node still exists as created. */
+  claimFault({ key, createRevision: czxid }: Claim): ErrorInfo | null {
+    if (this.#tree.find(decodeUtf8(key) ?? '')?.czxid === czxid) return null;
+    const message = `the znode with czxid ${czxid} does not exist any more: nothing was written`;
+    return { code: 'FENCED', message };
   }
 
   /** A lease has ended. If it was a session, one zxid ends it and deletes its ephemeral nodes. */
