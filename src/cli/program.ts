@@ -25,6 +25,7 @@ import { addEtcd } from './server/etcd.js';
 import { addStart } from './server/start.js';
 import { addCert } from './users/cert.js';
 import { addUsers } from './users/user-options.js';
+import { addZk } from './zk/zk-options.js';
 
 /** The parser for all commands. */
 export function buildProgram(ending: Ending): Command {
@@ -56,6 +57,7 @@ function addCommands(program: Command, ending: Ending, stream: string): void {
   addKeys(program);
   addLease(program);
   addLock(program, ending);
+  addZk(program);
   addCluster(program);
   addPolicy(program);
   addConsole(program);

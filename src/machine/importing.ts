@@ -1,7 +1,7 @@
 /**
  * Builds a machine from the users, the leases and the changes of keys of another store, such as
- * etcd. Every version keeps its numbers. The oldest history is compacted while the changes arrive,
- * so the memory that this takes is that of the result.
+ * etcd, or from ZooKeeper's tree. Every version keeps its numbers. The oldest history is compacted
+ * while the changes arrive, so the memory that this takes is that of the result.
  *
  * Invariant: whatever it is given, the result can be frozen and restored, or it throws
  * StateRowError.
@@ -16,6 +16,7 @@ import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
 import { type AuthRow, StateRowError } from './snapshot/state-rows.js';
 import type { Weight } from './state-part.js';
+import type { ZnodeRow } from './znodes/znode-rows.js';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
 
@@ -33,9 +34,15 @@ export class MachineImporting {
   /** The history is complete from this revision on. */
   #completeFrom = 0;
 
-  /** The memory of the keys so far. */
+  /** The memory of the keys and znodes so far. */
   get weight(): Weight {
-    return this.#parts.keys.weight;
+    const [keys, znodes] = [this.#parts.keys.weight, this.#parts.znodes.weight];
+    return { heap: keys.heap + znodes.heap, total: keys.total + znodes.total };
+  }
+
+  /** Adds the next row of ZooKeeper's tree. A session needs its lease first. */
+  znodeRow(row: ZnodeRow): void {
+    this.#parts.znodes.restore(row);
   }
 
   /** Adds all users and roles. */
@@ -73,6 +80,7 @@ export class MachineImporting {
     }
     const gap = { after: revision, before: numbersBehind(revision) };
     store.replayed(gap, Math.max(compacted, this.#completeFrom));
+    this.#parts.znodes.restored();
     this.#parts.timeMillis = timeMillis;
     return new Machine(base, this.#parts);
   }

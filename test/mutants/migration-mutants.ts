@@ -1,5 +1,6 @@
 /**
- * Mutants of the migration from etcd. Most of their killers need etcd (`make etcd-deps`).
+ * Mutants of the migration from etcd and ZooKeeper. Most of their killers need these programs
+ * (`make etcd-deps zookeeper-deps`).
  */
 
 import type { Mutant } from './mutant.js';
@@ -8,10 +9,38 @@ const restored = {
   file: 'migration/from-etcd.test.ts',
   test: 'keys, history and leases are those',
 };
+const moved = { file: 'migration/zookeeper.test.ts', test: 'nodes and sessions move' };
 const mirrorTest = 'migration/mirror.test.ts';
 
 /** Rules of the migration, each broken. */
 export const migrationMutants: readonly Mutant[] = [
+  {
+    name: 'imported-log-with-a-gap',
+    traps: [],
+    file: 'src/server/migration/zookeeper-import.ts',
+    from: 'zxid !== last + 1 && !beginsEpoch',
+    to: 'false',
+    killer: moved,
+    why: 'the writes in a missing file are lost, and nobody is told',
+  },
+  {
+    name: 'imported-create-keeps-a-newer-node',
+    traps: [],
+    file: 'src/server/migration/zookeeper-replay.ts',
+    from: 'const ofParent = { creates: reader.int(), pzxid: zxid };',
+    to: 'const ofParent = { creates: reader.int(), pzxid: zxid };\n    if (nodes.has(path)) return;',
+    killer: moved,
+    why: 'the result depends on what the snapshot happened to contain',
+  },
+  {
+    name: 'znode-fence-ignores-the-czxid',
+    traps: [],
+    file: 'src/machine/znodes/znodes.ts',
+    from: '?.czxid === czxid) return null;',
+    to: ') return null;',
+    killer: { file: 'cli/zk.test.ts', test: 'a znode fences appends' },
+    why: 'a former holder of a lock can append while the next one holds it',
+  },
   {
     name: 'history-begins-with-two-changes-of-a-key',
     traps: [],

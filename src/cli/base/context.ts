@@ -74,7 +74,7 @@ export async function withClient(
   options: GlobalOptions,
   command: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
-  const timeoutMillis = timeoutOf(options) ?? timeoutMillisDefault;
+  const timeoutMillis = timeLimitOf(options);
   const startMillis = performance.now();
   const { shell, targets, secretFile, clusterId } = options;
   const isLent = shell !== undefined && (targets ?? secretFile ?? clusterId) === undefined;
@@ -109,7 +109,7 @@ export async function openClient(options: GlobalOptions): Promise<Client> {
   const { connect } = await import('../../client/connect.js');
   const targets = await checkedTargets(targetsOf(options));
   const secret = await secretOf(options);
-  const timeoutMillis = timeoutOf(options) ?? timeoutMillisDefault;
+  const timeoutMillis = timeLimitOf(options);
   const ending = options.shell === undefined ? {} : { signal: options.shell.signal };
   // A command is too short for a move to the leader to pay off. People mean the first server.
   const habits = { preferLeader: false, inOrder: true };
@@ -121,6 +121,11 @@ export async function openClient(options: GlobalOptions): Promise<Client> {
 function clusterIdOf({ clusterId, shell }: GlobalOptions): string | null {
   const named = clusterId ?? shell?.options.clusterId ?? process.env['QUORATE_CLUSTER_ID'] ?? '';
   return named === '' ? null : named;
+}
+
+/** The time limit of a command, milliseconds. */
+export function timeLimitOf(options: GlobalOptions): number {
+  return timeoutOf(options) ?? timeoutMillisDefault;
 }
 
 /** The time limit of the command or of the whole shell. */

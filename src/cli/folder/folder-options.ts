@@ -54,14 +54,7 @@ export function addSnapshot(program: Command): void {
         .default('quorate'),
     )
     .addHelpText('after', examples('snapshot save monday.backup', 'snapshot save b -t db2:5555'))
-    .action(async (file: string, { stale, force, data, format }: SaveFlags, command: Command) => {
-      const options = command.optsWithGlobals<GlobalOptions>();
-      const { refuseExisting, saveSnapshot, saveStoppedSnapshot } = await import('./snapshot.js');
-      if (force !== true) refuseExisting(file);
-      const order = { file, format };
-      if (data !== undefined) return saveStoppedSnapshot(order, data, options.json === true);
-      await withClient(options, (context) => saveSnapshot(context, order, stale === true));
-    });
+    .action(save);
   snapshot
     .command('verify')
     .argument('<file>', 'backup file', readName)
@@ -99,6 +92,18 @@ export function addSnapshot(program: Command): void {
         isJson,
       );
     });
+}
+
+async function save(file: string, flags: SaveFlags, command: Command): Promise<void> {
+  const { stale, force, data, format } = flags;
+  const options = command.optsWithGlobals<GlobalOptions>();
+  const { refuseExisting, saverOf, saverOfStopped, saveSnapshot } = await import('./snapshot.js');
+  if (force !== true) refuseExisting(file);
+  const [order, isJson] = [{ file, format }, options.json === true];
+  if (data !== undefined) return saveSnapshot(order, await saverOfStopped(data), isJson);
+  await withClient(options, async (context) =>
+    saveSnapshot(order, await saverOf(context, stale === true), isJson),
+  );
 }
 
 interface SaveFlags {

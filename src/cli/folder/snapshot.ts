@@ -24,35 +24,34 @@ export interface SaveOrder {
   readonly format: 'quorate' | 'etcd';
 }
 
-/** Requests a backup from the connected server, and writes it to a file. */
-export async function saveSnapshot(
-  { client, json, timeoutMillis, timeoutMillisEach }: CommandContext,
-  order: SaveOrder,
+/** Writes a backup to a file. */
+export type Saver = (file: string, reported: Reported) => Promise<BackupSummary>;
+
+/** Requests a backup from the connected server. */
+export async function saverOf(
+  { client, timeoutMillis, timeoutMillisEach }: CommandContext,
   isStale: boolean,
-): Promise<void> {
+): Promise<Saver> {
   const { saveBackup } = await import('../../server/offline/backup.js');
   const consistency = isStale ? 'stale' : 'linearizable';
   const sent = await client.backup({ timeoutMillis: timeoutMillisEach, consistency });
   // Must be second: the server that answers now also makes the backup.
   const { cluster, version, self } = await client.status({ timeoutMillis });
   const from = { cluster, server: self.name, version };
-  await saveAs(order, json, (file, reported) => saveBackup(file, from, sent, reported));
+  return (file, reported) => saveBackup(file, from, sent, reported);
 }
 
-/** Writes a backup of a stopped server's data folder. */
-export async function saveStoppedSnapshot(
-  order: SaveOrder,
-  data: string,
-  isJson: boolean,
-): Promise<void> {
+/** Takes the backup from a stopped server's data folder. */
+export async function saverOfStopped(data: string): Promise<Saver> {
   const { saveStopped } = await import('../../server/offline/stopped-backup.js');
-  await saveAs(order, isJson, (file, reported) => saveStopped(file, data, reported));
+  return (file, reported) => saveStopped(file, data, reported);
 }
 
-async function saveAs(
+/** Writes a backup in the format of the order. */
+export async function saveSnapshot(
   { file, format }: SaveOrder,
+  save: Saver,
   isJson: boolean,
-  save: (file: string, reported: Reported) => Promise<BackupSummary>,
 ): Promise<void> {
   const summary = await withProgress('saved', async (reported) => {
     if (format === 'quorate') return save(file, reported);
@@ -92,18 +91,20 @@ export async function restoreSnapshot(
     restoreBackup(file, words, reported),
   );
   if (isJson) return printJson(restored);
-  const { cluster, clusterId, server, data, from } = restored;
+  print(`${printable(restored.data)} contains ${summaryText(restored.from)}`);
+  print(startLines(restored).toSpliced(1, 0, clientsText(restored)).join('\n'));
+}
+
+/** Names a new cluster, and says how to start it. */
+export function startLines(restored: RestoredCluster<unknown>): readonly string[] {
+  const { cluster, clusterId, server, data } = restored;
   const start = `quorate start --id ${server} --cluster ${cluster} --data ${data}`;
-  print(
-    [
-      `${printable(data)} contains ${summaryText(from)}`,
-      `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
-      clientsText(restored),
-      ...(restored.hasAuthentication ? [authenticationText] : []),
-      `start it:   ${printable(start)}`,
-      'then start the other servers with empty data folders and --peers set to this one',
-    ].join('\n'),
-  );
+  return [
+    `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
+    ...(restored.hasAuthentication ? [authenticationText] : []),
+    `start it:   ${printable(start)}`,
+    'then start the other servers with empty data folders and --peers set to this one',
+  ];
 }
 
 const authenticationText =
@@ -117,7 +118,11 @@ function clientsText({ from, revision, replaces }: RestoredCluster): string {
     : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
 }
 
-async function withProgress<T>(what: string, work: (reported: Reported) => Promise<T>): Promise<T> {
+/** Runs `work` with a progress bar. */
+export async function withProgress<T>(
+  what: string,
+  work: (reported: Reported) => Promise<T>,
+): Promise<T> {
   const progress = new Progress(what);
   try {
     return await work((bytes, total) => progress.update(bytes, total === 0 ? null : total));
@@ -146,6 +151,7 @@ function summaryText(summary: BackupSummary | EtcdSummary): string {
   ].join(', ');
 }
 
-function counted(count: number, what: string): string {
+/** A number with its noun, such as `2 keys`. */
+export function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`;
 }

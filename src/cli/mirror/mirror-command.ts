@@ -2,28 +2,25 @@
  * The options of `quorate mirror`, and the lines that it prints. What it does is in mirror.ts.
  */
 
-import { readFileSync } from 'node:fs';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { SourceAddress } from '../../server/migration/etcd-source.js';
-import { defined, examples, readDuration, readName } from '../base/arguments.js';
+import { examples, readDuration, readName } from '../base/arguments.js';
 import { type CommandContext, print, printJson, withClient } from '../base/context.js';
 import { UsageError } from '../base/faults.js';
 import { withOutageNotice } from '../base/outage-notice.js';
+import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
 import { printable } from '../text/printable.js';
 import type { MirrorState } from './mirror.js';
 
 /** Least time between two lines of the same state. */
 const lineMillis = 2000;
 
-interface MirrorFlags {
+interface MirrorFlags extends TlsFlags {
   readonly from: string;
   readonly overwrite?: true;
   /** Milliseconds. */
   readonly idle: number;
   readonly untilReady?: true;
-  readonly cacert?: string;
-  readonly cert?: string;
-  readonly key?: string;
 }
 
 /** Adds `mirror`. */
@@ -56,16 +53,8 @@ function readUrl(text: string): string {
   throw new InvalidArgumentError('Expected one address, such as http://localhost:2379.');
 }
 
-async function addressOf({ from: url, cacert, cert, key }: MirrorFlags): Promise<SourceAddress> {
-  const { createSecureContext } = await import('node:tls');
-  const read = (file?: string) => (file === undefined ? undefined : readFileSync(file));
-  let tls: SourceAddress['tls'];
-  try {
-    tls = defined({ ca: read(cacert), cert: read(cert), key: read(key) });
-    createSecureContext(tls);
-  } catch (error) {
-    throw new UsageError(`check --cacert, --cert and --key: ${(error as Error).message}`);
-  }
+async function addressOf(flags: MirrorFlags): Promise<SourceAddress> {
+  const [url, tls] = [flags.from, await tlsOf(flags)];
   if (Object.keys(tls).length > 0 && !url.startsWith('https:')) {
     throw new UsageError('certificates need TLS: let --from begin with https://');
   }

@@ -214,7 +214,8 @@ function readCreate(code: number, reader: JuteReader): CreateZnode {
   return { op: 'create', path, data, acl, mode, ttlMillis };
 }
 
-function readAcl(reader: JuteReader): readonly AclEntry[] {
+/** Reads an ACL. */
+export function readAcl(reader: JuteReader): readonly AclEntry[] {
   return reader.vector(() => {
     return { permissions: reader.int(), scheme: reader.string(), id: reader.string() };
   });

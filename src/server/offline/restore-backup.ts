@@ -49,8 +49,8 @@ export interface RestoreWords {
 }
 
 /** A new cluster, ready for its first start. */
-export interface RestoredCluster {
-  readonly from: BackupSummary | EtcdSummary;
+export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
+  readonly from: From;
   readonly cluster: string;
   readonly clusterId: string;
   readonly server: string;
@@ -68,14 +68,24 @@ export interface RestoredCluster {
  * Creates the data folder of a new cluster's first server from a backup.
  * @throws QuorateError when the backup is damaged, or the folder is not empty or fails.
  */
-export async function restoreBackup(
+export function restoreBackup(
   file: string,
   words: RestoreWords,
   reported: Reported,
 ): Promise<RestoredCluster> {
+  const read = () => (isEtcdSnapshot(file) ? fromEtcd : fromBackup)(file, words, reported);
+  return restoreFrom(read, words, reported);
+}
+
+/** Like `restoreBackup`, with the state that `read` returns. */
+export async function restoreFrom<From>(
+  read: () => Promise<Source<From>>,
+  words: RestoreWords,
+  reported: Reported,
+): Promise<RestoredCluster<From>> {
   const usual = checkedNames(words);
   if (words.data !== undefined) refuseFull(words.data);
-  const source = await (isEtcdSnapshot(file) ? fromEtcd : fromBackup)(file, words, reported);
+  const source = await read();
   const { from, machine, replaces, backup, names = usual } = source;
   const { cluster = names.cluster, id = names.id, data = `data/${id}` } = words;
   makeFolder(data);
@@ -115,8 +125,8 @@ interface Names {
 }
 
 /** The first state of the new cluster, and where it comes from. */
-interface Source {
-  readonly from: RestoredCluster['from'];
+export interface Source<From = RestoredCluster['from']> {
+  readonly from: From;
   /** Its revision is far above those of the old cluster. */
   readonly machine: Machine;
   /** For the history of configurations. */
@@ -160,7 +170,7 @@ function replacedIn(
 
 /** Creates a cluster of one server, whose log begins with the state of another cluster. */
 async function newCluster(
-  { machine, origin: from, replaces }: Source,
+  { machine, origin: from, replaces }: Source<unknown>,
   { id: name, cluster: clusterName }: Names,
 ): Promise<Pick<NewFolderOrder, 'identity' | 'origin' | 'header' | 'chunks'>> {
   const privateKey = await generatePeerKey();

@@ -1,0 +1,28 @@
+/**
+ * Reads the files of `--cacert`, `--cert` and `--key`, for the commands that speak the protocol of
+ * etcd or ZooKeeper.
+ */
+
+import { readFileSync } from 'node:fs';
+import { defined } from './arguments.js';
+import { UsageError } from './faults.js';
+
+/** The names of the files. */
+export interface TlsFlags {
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
+
+/** The contents of the files that are named. @throws UsageError if they cannot be used */
+export async function tlsOf({ cacert, cert, key }: TlsFlags) {
+  const { createSecureContext } = await import('node:tls');
+  const read = (file?: string) => (file === undefined ? undefined : readFileSync(file));
+  try {
+    const tls = defined({ ca: read(cacert), cert: read(cert), key: read(key) });
+    createSecureContext(tls);
+    return tls;
+  } catch (error) {
+    throw new UsageError(`check --cacert, --cert and --key: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * `quorate zk import` and `export`: from ZooKeeper's data folder to a new cluster, and back.
+ */
+
+import type { ZooKeeperSummary } from '../../server/migration/zookeeper-files.js';
+import type { ZooKeeperFolders } from '../../server/migration/zookeeper-import.js';
+import type { RestoreWords } from '../../server/offline/restore-backup.js';
+import { print, printJson } from '../base/context.js';
+import { counted, type Saver, startLines, withProgress } from '../folder/snapshot.js';
+import { printable } from '../text/printable.js';
+
+/** Options of `import`. */
+export type ImportFlags = Omit<ZooKeeperFolders, 'folder'> & RestoreWords;
+
+/** Creates the data folder of a new cluster's first server. */
+export async function importZnodes(
+  folder: string,
+  flags: ImportFlags,
+  isJson: boolean,
+): Promise<void> {
+  const { importZooKeeper } = await import('../../server/migration/zookeeper-import.js');
+  const { restoreFrom } = await import('../../server/offline/restore-backup.js');
+  const read = async () => {
+    const { summary: from, machine } = await importZooKeeper({ ...flags, folder });
+    const origin = `ZooKeeper at zxid ${hex(from.zxid)}`;
+    return { from, machine, origin, replaces: [], backup: null };
+  };
+  const restored = await withProgress('imported', (reported) => restoreFrom(read, flags, reported));
+  if (isJson) return printJson(restored);
+  const { data, from } = restored;
+  print(`${printable(data)} contains ZooKeeper's state at ${summaryText(from)}`);
+  print(startLines(restored).join('\n'));
+}
+
+/** Writes a data folder for ZooKeeper. */
+export async function exportZnodes(folder: string, save: Saver, isJson: boolean): Promise<void> {
+  const { exportZooKeeper } = await import('../../server/migration/zookeeper-export.js');
+  const summary = await withProgress('exported', (reported) =>
+    exportZooKeeper(folder, (backup) => save(backup, reported), reported),
+  );
+  if (isJson) return printJson(summary);
+  print(`${printable(folder)} contains a snapshot for ZooKeeper with ${summaryText(summary)}`);
+  print('copy its folder version-2 into the dataDir of each ZooKeeper server');
+  if (summary.hasTtlNodes) {
+    print('set extendedTypesEnabled=true there, or ZooKeeper deletes nodes with a time to live');
+  }
+}
+
+function summaryText({ zxid, znodes, ephemerals, sessions }: ZooKeeperSummary): string {
+  const nodes = `${counted(znodes, 'znode')} (${ephemerals} ephemeral)`;
+  return `zxid ${hex(zxid)}: ${nodes}, ${counted(sessions, 'session')}`;
+}
+
+function hex(zxid: number): string {
+  return `0x${zxid.toString(16)}`;
+}

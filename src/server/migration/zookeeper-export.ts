@@ -1,0 +1,140 @@
+/**
+ * Writes the znodes and sessions of a cluster as a data folder of ZooKeeper: one snapshot
+ * (zookeeper-files.ts). It takes a backup first, and converts it.
+ *
+ * Invariant: the snapshot gets its name only when it is complete and on disk.
+ */
+
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import { QuorateError } from '../../base/errors.js';
+import { JuteWriter } from '../../front/zookeeper/jute.js';
+import type { Machine } from '../../machine/machine.js';
+import { numbersBehind } from '../../machine/new-cluster.js';
+import { configPath } from '../../machine/znodes/znode-path.js';
+import type { Znode } from '../../machine/znodes/znode-tree.js';
+import type { ReadableTree } from '../../machine/znodes/znodes.js';
+import { NodeDisk } from '../../storage/disk/node-disk.js';
+import { type Reported, readWhole, wait } from '../offline/backup.js';
+import {
+  adler32,
+  fileHeader,
+  specialOwner,
+  versionFolder,
+  type ZooKeeperSummary,
+  zxidsPerEpoch,
+} from './zookeeper-files.js';
+
+/** The file is written in parts of about this size, bytes. */
+const partBytes = 1024 * 1024;
+
+/** A folder that was written. ZooKeeper needs a setting for nodes with a time to live. */
+export interface ExportedZnodes extends ZooKeeperSummary {
+  readonly hasTtlNodes: boolean;
+}
+
+/**
+ * Creates `version-2` in a folder.
+ * @param save writes a backup of the cluster to the given file
+ * @throws QuorateError when the folder has data or the disk fails; errors of `save`.
+ */
+export async function exportZooKeeper(
+  folder: string,
+  save: (backup: string) => Promise<unknown>,
+  reported: Reported,
+): Promise<ExportedZnodes> {
+  const below = join(folder, versionFolder);
+  const temporary = join(folder, `export.${process.pid}.tmp`);
+  // Ctrl-C ends the process at once.
+  const remove = (): void => fs.rmSync(temporary, { force: true });
+  try {
+    fs.mkdirSync(below, { recursive: true });
+    if (fs.readdirSync(below).length > 0) {
+      throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another folder`);
+    }
+    process.once('exit', remove);
+    await save(temporary);
+    const { machine } = await readWhole(temporary, reported);
+    const { tree, sessions } = machine.znodes;
+    const nodes = nodesOf(tree);
+    await fs.promises.writeFile(temporary, sealed(partsOf(machine, nodes)), { flush: true });
+    // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
+    const zxid = Math.ceil(numbersBehind(machine.znodes.zxid) / zxidsPerEpoch) * zxidsPerEpoch;
+    await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
+    await wait((done) => new NodeDisk().syncDirectory(below, done));
+    const counts = { znodes: tree.size, ephemerals: tree.ephemeralCount, sessions: sessions.size };
+    return { folder, zxid, ...counts, hasTtlNodes: nodes.some((node) => node.ttlMillis > 0) };
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error;
+    const message = `cannot write ${folder}: ${error.message}; choose another folder`;
+    throw new QuorateError('DISK_FAILED', message);
+  } finally {
+    process.off('exit', remove);
+    if (fs.existsSync(temporary)) remove();
+  }
+}
+
+/** All nodes, parents first. */
+function nodesOf(tree: ReadableTree): readonly Znode[] {
+  const nodes = [tree.find('/') as Znode];
+  for (const node of nodes) {
+    const stem = node.path === '/' ? '' : node.path;
+    for (const name of tree.childrenOf(node)) nodes.push(tree.find(`${stem}/${name}`) as Znode);
+  }
+  return nodes;
+}
+
+function* partsOf({ znodes, leases }: Machine, nodes: readonly Znode[]): Generator<Uint8Array> {
+  const out = new JuteWriter(Number.POSITIVE_INFINITY);
+  const noDatabaseId = -1;
+  out.int(fileHeader.snapshot);
+  out.int(fileHeader.version);
+  out.long(noDatabaseId);
+  out.int(znodes.sessions.size);
+  for (const id of znodes.sessions.keys()) {
+    out.long(id);
+    out.int(leases.state(id)?.ttlMillis ?? 0);
+  }
+  const acls = new Map([...new Set(nodes.map(({ acl }) => acl))].map((acl, at) => [acl, at + 1]));
+  out.int(acls.size);
+  for (const [{ entries }, number] of acls) {
+    out.long(number);
+    out.int(entries.length);
+    for (const { permissions, scheme, id } of entries) {
+      out.int(permissions);
+      out.string(scheme);
+      out.string(id);
+    }
+  }
+  for (const node of nodes) {
+    writeNode(out, node, acls.get(node.acl) as number);
+    if (out.length >= partBytes) yield out.take();
+  }
+  out.string('/');
+  yield out.take();
+}
+
+function writeNode(out: JuteWriter, node: Znode, acl: number): void {
+  const { path, ttlMillis } = node;
+  out.string(path === '/' ? '' : path);
+  // It lists the members of Quorate.
+  out.buffer(path === configPath ? new Uint8Array(0) : node.data);
+  for (const long of [acl, node.czxid, node.mzxid, node.ctime, node.mtime]) out.long(long);
+  for (const int of [node.version, node.creates, node.aversion]) out.int(int);
+  if (node.isContainer) out.long(specialOwner.container);
+  else out.long(ttlMillis > 0 ? specialOwner.ttl + BigInt(ttlMillis) : node.owner);
+  out.long(node.pzxid);
+}
+
+/** Adds the checksum. */
+function* sealed(parts: Iterable<Uint8Array>): Generator<Uint8Array> {
+  let sum = 1;
+  for (const part of parts) {
+    sum = adler32(part, sum);
+    yield part;
+  }
+  const out = new JuteWriter(partBytes);
+  out.long(sum);
+  out.string('/');
+  yield out.take();
+}

@@ -1,0 +1,228 @@
+/**
+ * Reads the data folder of a ZooKeeper server into a machine: its newest complete snapshot, and the
+ * log after it. Nodes keep their numbers and ACLs, and sessions keep their ids and passwords.
+ * Source: docs/adr/0089.
+ *
+ * Invariant: a folder that visibly lacks a transaction is refused.
+ */
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { QuorateError } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { commandBytesMax } from '../../base/limits.js';
+import { oneLine } from '../../base/one-line.js';
+import type { AclEntry } from '../../machine/commands/znode-commands.js';
+import { MachineImporting } from '../../machine/importing.js';
+import type { Machine } from '../../machine/machine.js';
+import { numbersBehind } from '../../machine/new-cluster.js';
+import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import { permission } from '../../machine/znodes/acl.js';
+import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
+import { configPath, quotaPath } from '../../machine/znodes/znode-path.js';
+import type { ZnodeRow } from '../../machine/znodes/znode-rows.js';
+import { containerMillis, passwordBytes } from '../../machine/znodes/znodes.js';
+import type { StateBounds } from '../../replica/health/state-quota.js';
+import { WireError } from '../../wire/bytes/wire-error.js';
+import { stateBounds } from '../state-bounds.js';
+import {
+  filesOf,
+  type NumberedFile,
+  readLog,
+  readSnapshot,
+  type StoredNode,
+  type StoredState,
+  specialOwner,
+  type ZooKeeperSummary,
+  zxidsPerEpoch,
+} from './zookeeper-files.js';
+import { Replay, readHeader } from './zookeeper-replay.js';
+
+/** Where the files are. */
+export interface ZooKeeperFolders {
+  /** ZooKeeper's `dataDir`. */
+  readonly folder: string;
+  /** Its `dataLogDir`. @default the same */
+  readonly logDir?: string;
+  /** Accepts a snapshot without any log. */
+  readonly withoutLog?: boolean;
+}
+
+const otherServer = 'use the folder of another server';
+
+/** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
+export async function importZooKeeper(
+  { folder, logDir = folder, withoutLog = false }: ZooKeeperFolders,
+  bounds = stateBounds(null) as StateBounds,
+): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
+  const snapshots = reading(folder, () => filesOf(folder, 'snapshot'));
+  if (snapshots.length === 0) throw refusal(`${folder} has no snapshot: name ZooKeeper's dataDir`);
+  const logs = reading(logDir, () => filesOf(logDir, 'log'));
+  if (logs.length === 0 && !withoutLog) {
+    const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
+    throw refusal(`${logDir} has no log, so the last writes may be missing: ${advice}`);
+  }
+  const { state, zxid: from } = newestOf(snapshots);
+  const zxid = await replay(state, from, logs);
+  const machine = reading(folder, () => machineOf(state, zxid, bounds));
+  const { tree, sessions } = machine.znodes;
+  const counts = { znodes: tree.size, ephemerals: tree.ephemeralCount, sessions: sessions.size };
+  return { summary: { folder, zxid, ...counts }, machine };
+}
+
+/** A server that stops while it writes a snapshot leaves it incomplete. Then an older one counts. */
+function newestOf(snapshots: readonly NumberedFile[]): { state: StoredState; zxid: number } {
+  const faults: unknown[] = [];
+  for (const { file, zxid } of snapshots.toReversed()) {
+    try {
+      return { state: reading(file, () => readSnapshot(file)), zxid };
+    } catch (error) {
+      faults.push(error);
+    }
+  }
+  throw faults[0];
+}
+
+/** Applies all transactions after a zxid. @returns the last zxid */
+async function replay(state: StoredState, from: number, logs: readonly NumberedFile[]) {
+  const replaying = new Replay(state);
+  let last = from;
+  const first = logs.findLastIndex(({ zxid }) => zxid <= from + 1);
+  for (const { file } of logs.slice(Math.max(first, 0))) {
+    reading(file, () => {
+      for (const reader of readLog(file)) {
+        const header = readHeader(reader);
+        const { zxid } = header;
+        if (zxid <= last) continue;
+        const beginsEpoch = zxid % zxidsPerEpoch <= 1;
+        if (zxid !== last + 1 && !beginsEpoch) throw new WireError(lacking(last));
+        replaying.apply(header, reader);
+        last = zxid;
+      }
+    });
+    // Ctrl-C is handled here.
+    await nextTurn();
+  }
+  // As ZooKeeper does when it starts.
+  for (const { owner } of [...state.nodes.values()]) {
+    const isOrphan = kindOf(owner, state).owner !== 0 && !state.sessions.has(owner);
+    if (isOrphan) replaying.close(owner, last);
+  }
+  return last;
+}
+
+function machineOf(state: StoredState, last: number, bounds: StateBounds): Machine {
+  // Clients may have seen later zxids: an election raises the zxid without a transaction.
+  const zxid = numbersBehind(last);
+  if (zxid > Number.MAX_SAFE_INTEGER / 2) throw new WireError('its zxid is above 2^52');
+  for (const { mzxid, pzxid } of state.nodes.values()) {
+    if (Math.max(mzxid, pzxid) > last) throw new WireError(lacking(last));
+  }
+  resetConfig(state, zxid);
+  const importing = new MachineImporting();
+  for (const [id, timeoutMillis] of state.sessions) importing.lease(id, timeoutMillis);
+  for (const row of rowsOf(state, zxid)) {
+    importing.znodeRow(row);
+    const { heap, total } = importing.weight;
+    if (heap <= bounds.heap && total <= bounds.total) continue;
+    const advice = 'use a larger one, or raise NODE_OPTIONS=--max-old-space-size=MEGABYTES';
+    throw refusal(`the znodes do not fit into the memory of this machine: ${advice}`);
+  }
+  return importing.finish(1, 0, Date.now());
+}
+
+/** Curator would connect to the old servers in this node. ZooKeeper 3.4 does not have it. */
+function resetConfig({ nodes }: StoredState, zxid: number): void {
+  const acl = [{ permissions: permission.read, scheme: 'world', id: 'anyone' }];
+  const zeros = { czxid: 0, pzxid: 0, ctime: 0, mtime: 0, version: 0, creates: 0, owner: 0 };
+  const old = nodes.get(configPath) ?? { ...zeros, acl, aversion: -1, mzxid: 0, data: null };
+  const mzxid = old.data?.length ? zxid : old.mzxid;
+  nodes.set(configPath, { ...old, data: new Uint8Array(0), mzxid });
+}
+
+function* rowsOf(state: StoredState, zxid: number): Generator<ZnodeRow> {
+  const { nodes, sessions } = state;
+  yield { kind: 'znodeTree', zxid, configIndex: 0, nodes: nodes.size };
+  for (const id of sessions.keys()) {
+    const unattached = { attachment: 0, sequence: 0, identities: [] };
+    yield { kind: 'znodeSession', id, password: passwordOf(id), ...unattached };
+  }
+  const acls = new Map<readonly AclEntry[], number>();
+  // A parent's path is the start of its children's.
+  for (const path of [...nodes.keys()].sort()) {
+    const { acl, data, ...stored } = nodes.get(path) as StoredNode;
+    if (acl === undefined) throw new WireError(`the ACL of ${shown(path)} is missing`);
+    if ((data?.length ?? 0) > commandBytesMax) {
+      throw refusal(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
+    }
+    if (!acls.has(acl)) {
+      acls.set(acl, acls.size);
+      yield { kind: 'znodeAcl', entries: acl };
+    }
+    const fields = { ...stored, ...kindOf(stored.owner, state), acl: acls.get(acl) as number };
+    yield { kind: 'znode', path, data: usageAt(path, state) ?? data, ...fields };
+    // A node that still has children at its deadline stays.
+    const ttlMillis = fields.isContainer && fields.creates > 0 ? containerMillis : fields.ttlMillis;
+    if (ttlMillis > 0) yield { kind: 'znodeDeadline', id: path, ttlMillis, endMillis: null };
+  }
+}
+
+/** The usage of a quota, if this is the node for it. It changes without a transaction. */
+function usageAt(path: string, { nodes }: StoredState): Uint8Array | null {
+  const name = '/zookeeper_stats';
+  if (!path.startsWith(`${quotaPath}/`) || !path.endsWith(name)) return null;
+  const top = path.slice(quotaPath.length, -name.length);
+  let [count, bytes] = [0, 0];
+  for (const [each, { data }] of nodes) {
+    if (each !== top && !each.startsWith(`${top}/`)) continue;
+    count += 1;
+    bytes += data?.length ?? 0;
+  }
+  return Buffer.from(`count=${count},bytes=${bytes}`);
+}
+
+/** What the stored owner of a node means. */
+function kindOf(owner: LeaseId, { sessions }: StoredState) {
+  const plain = { owner: 0, isContainer: false, ttlMillis: 0 };
+  if (owner === specialOwner.container) return { ...plain, isContainer: true };
+  const ttlMillis = Number(BigInt(owner) - specialOwner.ttl);
+  // The sessions of the server with the id 255 look the same.
+  const hasTtl = ttlMillis > 0 && ttlMillis <= ttlMillisMax && !sessions.has(owner);
+  return hasTtl ? { ...plain, ttlMillis } : { ...plain, owner };
+}
+
+/** ZooKeeper stores no passwords. It takes them from java.util.Random, with the id as the seed. */
+function passwordOf(session: LeaseId): Uint8Array {
+  const [zooKeepersMask, multiplier] = [0xb341_5c00n, 0x5_deec_e66dn];
+  let seed = BigInt(session) ^ zooKeepersMask ^ multiplier;
+  const password = Buffer.alloc(passwordBytes);
+  for (let at = 0; at < passwordBytes; at += 4) {
+    seed = BigInt.asUintN(48, seed * multiplier + 11n);
+    password.writeUInt32LE(Number(seed >> 16n), at);
+  }
+  return password;
+}
+
+function lacking(last: number): string {
+  return `the log lacks the transactions after zxid 0x${last.toString(16)}`;
+}
+
+function shown(path: string): string {
+  return oneLine(path, 200);
+}
+
+function refusal(message: string): QuorateError {
+  return new QuorateError('BAD_REQUEST', message);
+}
+
+/** Runs `work`, and names the file in its errors. */
+function reading<T>(file: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof WireError || error instanceof StateRowError) {
+      throw new QuorateError('DAMAGED', `cannot import ${file}: ${error.message}; ${otherServer}`);
+    }
+    if (error instanceof QuorateError || !(error instanceof Error && 'code' in error)) throw error;
+    throw refusal(`cannot read ${file}: ${error.message}`);
+  }
+}
