@@ -64,7 +64,9 @@ class Example {
 
   constructor(file: string, ...words: readonly string[]) {
     const targets = servers.all.map(({ address }) => address).join(',');
-    this.process = spawn(process.execPath, [...nodeArguments(file), ...words], {
+    const isPython = file.endsWith('.py');
+    const start = isPython ? [`docs/examples/${file}`] : nodeArguments(file);
+    this.process = spawn(isPython ? python : process.execPath, [...start, ...words], {
       env: { ...process.env, QUORATE_TARGETS: targets },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
@@ -125,8 +127,8 @@ test('daily job: started everywhere, done once', async () => {
   assert.is((await client.read({ stream: 'reports' })).records.length, 3);
 });
 
-test('the programs in TypeScript have at most 25 lines', () => {
-  const files = readdirSync('docs/examples').filter((file) => file.endsWith('.ts'));
+test('the programs in TypeScript for our client have at most 25 lines', () => {
+  const files = readdirSync('docs/examples').filter((file) => /^(?!zk-).*\.ts$/.test(file));
   assert.is(files.length, 5);
   for (const file of files) {
     const lines = readFileSync(`docs/examples/${file}`, 'utf8').trimEnd().split('\n');
@@ -302,6 +304,26 @@ if (!hasGo) console.warn('skipped: gRPC for Go is not installed (make etcd-deps)
   await run(1, './worker', 'mail', 'backup');
   assert.is(await run(2, './worker'), 'doing mail\ndoing backup\n');
   assert.is(await run(0, './worker'), '');
+});
+
+const hasKazoo = spawnSync(python, ['-c', 'import kazoo']).status === 0;
+if (!hasKazoo) console.warn('skipped: kazoo is not installed (make zookeeper-deps)');
+
+(hasKazoo ? test : test.skip)("ZooKeeper's election: the candidates keep their order", async () => {
+  const candidates: Example[] = [];
+  for (const file of ['zk-election.ts', 'zk_election.py', 'zk-election.ts']) {
+    const candidate = new Example(file, 'it');
+    await candidate.says(candidates.length === 0 ? /leads/ : /waits/);
+    candidates.push(candidate);
+  }
+  await withoutLeader(async () => {
+    for (const [at, candidate] of candidates.entries()) {
+      await candidate.says(/leads\n$/);
+      for (const later of candidates.slice(at + 1)) assert.not.match(later.out, /leads/);
+      candidate.process.kill('SIGTERM');
+      await candidate.end();
+    }
+  });
 });
 
 test.run();
