@@ -1,6 +1,6 @@
 /**
- * `quorate zk ls`, `get`, `set`, `rm` and `watch`. They speak ZooKeeper's protocol, so ACLs apply to
- * them, and they also work with ZooKeeper itself.
+ * `quorate zk ls`, `get`, `set`, `rm` and `watch`. They speak ZooKeeper's protocol, so ACLs apply
+ * to them, and they also work with ZooKeeper itself.
  */
 
 import { ZnodeError, ZooKeeperClient } from '../../server/migration/zookeeper-client.js';

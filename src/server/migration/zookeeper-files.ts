@@ -1,6 +1,6 @@
 /**
- * The files in ZooKeeper's folder `version-2`: snapshots and transaction logs. Each has a zxid in its
- * name. Source: FileSnap.java, FileTxnLog.java and DataTree.java of Apache ZooKeeper 3.4 to 3.9.
+ * The files in ZooKeeper's folder `version-2`: snapshots and transaction logs. Each has a zxid in
+ * its name. Source: FileSnap.java, FileTxnLog.java and DataTree.java of Apache ZooKeeper.
  *
  *     snapshot.ZXID  header · sessions · ACLs · nodes, parents first · "/" · Adler-32 · "/"
  *     log.ZXID       header · for each transaction: Adler-32 · length · bytes · "B" · then zeros
