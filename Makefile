@@ -80,7 +80,7 @@ endef
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps zookeeper-deps compat compat-deps monitoring-deps console-deps screenshots bench-console clean lab lab-deps deb executable check-kubernetes
+  bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-console clean lab lab-deps deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -270,16 +270,22 @@ zookeeper-deps: ## Install ZooKeeper and kazoo with apt-get; tests use them
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install ZooKeeper and kazoo, or their tests are skipped" >&2; fi
 
-compat-deps: ## Install the programs of make compat, with micromamba and apt-get
+CLIENTS = $(HOME)/.cache/quorate/clients
+compat-deps: etcd-deps ## Install the programs of make compat, with micromamba, apt-get and npm
 	@if [ -e "$(TOOLS)/bin/kube-apiserver" ]; then :; \
 	elif command -v micromamba >/dev/null; then micromamba create -y -q -p "$(TOOLS)" -c conda-forge \
 	  kubernetes-server kubernetes-client traefik coredns postgresql; \
 	else echo "install micromamba, or kube-apiserver, traefik, coredns and postgres" >&2; fi
-	@if command -v patroni >/dev/null; then :; \
+	@if command -v patroni >/dev/null && /usr/bin/python3 -c \
+	  'import etcd3, etcd3gw, futurist, hypothesis, mock, oslotest, pytest' 2>/dev/null; then :; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
-	  set -- install -y -q --no-install-recommends patroni python3-etcd; \
+	  set -- install -y -q --no-install-recommends patroni python3-etcd python3-etcd3 python3-etcd3gw \
+	    python3-futurist python3-hypothesis python3-mock python3-oslotest python3-pytest; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
-	else echo "install Patroni" >&2; fi
+	else echo "install Patroni, and etcd's clients for Python" >&2; fi
+	@[ -d "$(CLIENTS)/python-etcd3" ] || test/compat/install-clients.sh "$(CLIENTS)"
+	@[ -d "$(CLIENTS)/node_modules/etcd3" ] || npm install --prefix "$(CLIENTS)" --ignore-scripts \
+	  --no-audit --no-fund --loglevel=error etcd3@1.1.2
 
 # Debian's package is only unpacked, because its installation would start Prometheus.
 monitoring-deps: ## Fetch promtool with apt-get; it tests the alert rules
@@ -302,8 +308,11 @@ screenshots: build ## Take the pictures of the console for the README; FOLDER=DI
 bench-console: build ## What metrics and readers of the console cost; KEYS CLIENTS ROUNDS SECONDS
 	@exec $(NODE_TS) test/bench/console-cost.ts
 
-compat: build ## Run Kubernetes, Patroni, Traefik and CoreDNS on Quorate; ONLY=patroni runs one
+compat: build ## Run etcd's clients, Kubernetes, Patroni, … on Quorate; ONLY=patroni runs one
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(call quote_each,$(ONLY))
+
+compat-failover: build ## Time to the next put of etcd's Go client, on Quorate and etcd; KILLS=20
+	@$(NODE_TS) test/compat/failover.ts
 
 check-kubernetes: install-dev ## Validate the manifests with a Kubernetes API, if one is installed
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/deploy/kubernetes.ts

@@ -6,26 +6,44 @@
  */
 
 import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { clientv3 } from './clientv3.js';
 import { coredns } from './coredns.js';
+import { etcdctl } from './etcdctl.js';
 import { kubernetes } from './kubernetes.js';
+import { npmEtcd3 } from './npm-etcd3.js';
 import { patroni } from './patroni.js';
+import { pythonEtcd3, pythonEtcd3gw } from './python.js';
 import { type Check, Stage } from './stage.js';
 import { traefik } from './traefik.js';
 
-const checks: Readonly<Record<string, Check>> = { coredns, traefik, patroni, kubernetes };
+const checks: Readonly<Record<string, Check>> = {
+  coredns,
+  traefik,
+  patroni,
+  kubernetes,
+  etcdctl,
+  'npm-etcd3': npmEtcd3,
+  'python-etcd3': pythonEtcd3,
+  'python-etcd3gw': pythonEtcd3gw,
+  clientv3,
+};
 
 const asked = process.argv.slice(2);
 for (const name of asked.length > 0 ? asked : Object.keys(checks)) {
   const check = checks[name];
   if (check === undefined) throw new Error(`no check ${name}; there are ${Object.keys(checks)}`);
-  const missing = check.needs.filter((tool) => spawnSync('which', [tool]).status !== 0);
+  const missing = check.needs.filter(
+    (tool) =>
+      !(tool.startsWith('/') && existsSync(tool)) && spawnSync('which', [tool]).status !== 0,
+  );
   if (missing.length > 0) {
     console.log(`skip ${name}: ${missing.join(' and ')} not installed (make compat-deps)`);
     continue;
   }
   const stage = new Stage();
   try {
-    await stage.begin();
+    await stage.begin(check.serverNames);
     console.log(`ok   ${name}: ${await check.run(stage)}`);
   } catch (error) {
     console.log(`FAIL ${name}: ${(error as Error).stack}\n${stage.logs()}`);

@@ -14,8 +14,10 @@ const waitMillisMax = 180_000;
 
 /** A check of one program. */
 export interface Check {
-  /** The programs that must be installed. */
+  /** The programs that must be installed. Files have a full path. */
   readonly needs: readonly string[];
+  /** The servers to start before it. @default three */
+  readonly serverNames?: readonly string[];
   /** @returns what it has seen, in one line */
   readonly run: (stage: Stage) => Promise<string>;
 }
@@ -33,9 +35,10 @@ export class Stage {
     return join(this.servers.folder, name);
   }
 
-  async begin(): Promise<void> {
+  async begin(names: readonly string[] = ['server1', 'server2', 'server3']): Promise<void> {
     const { servers } = this;
-    for (const name of ['server1', 'server2', 'server3']) await servers.place(name);
+    if (names.length === 0) return;
+    for (const name of names) await servers.place(name);
     await Promise.all(servers.all.map((server) => servers.start(server)));
     await servers.untilVoters(3);
   }

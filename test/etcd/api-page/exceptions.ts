@@ -14,7 +14,7 @@ export const varying: readonly string[] = `
   .trim()
   .split(/\s+/);
 
-/** The etcd of the tests may be older than 3.6. For these, Quorate's values must match a pattern. */
+/** The etcd of the tests may be older than 3.6. Our values for these must match a pattern. */
 export const ofVersion: Readonly<Record<string, RegExp>> = {
   'StatusResponse.version': /^3\.6\.\d+$/,
   'StatusResponse.storageVersion': /^3\.6\.0$/,

@@ -1,0 +1,111 @@
+/**
+ * etcd's own integration tests: those of its Go client `clientv3` with the packages `concurrency`,
+ * `leasing`, `mirror`, `namespace`, `naming`, `ordering` and `recipes`, and those of its gRPC API.
+ * The tests are unchanged. Only the file that starts their clusters is ours (`go/integration`).
+ *
+ * `TESTS=PATTERN` runs some tests, also those that are left out. `SERVER=etcd` runs them on etcd.
+ */
+
+import * as fs from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import { etcdProgram } from '../etcd/etcd-programs.js';
+import { leftOut } from './clientv3-left-out.js';
+import { etcdSource, go, goEnvironment } from './go-programs.js';
+import type { Check, Stage } from './stage.js';
+import { chosen, type Ending, outputOf, runProgram } from './suite.js';
+
+const tests = join(etcdSource, 'tests/integration');
+
+const inner = [
+  'concurrency',
+  'connectivity',
+  'examples',
+  'experimental/recipes',
+  'lease',
+  'naming',
+];
+const packages = ['.', 'clientv3', ...inner.map((name) => `clientv3/${name}`)];
+
+/** The files of the first package that use only the API. The others reach into etcd's server. */
+const ofApi =
+  /^(?:main|util|v3(?:election|lock)_grpc|v3_(?:alarm|auth|election|grpc|grpc_inflight|health|kv|lease|stm|watch))_test/;
+
+/** Three tests run at once, because they mostly wait. Their ports are below those of `freePort`. */
+const firstPorts = [7000, 8000, 9000];
+
+const serverCommand =
+  process.env['SERVER'] === 'etcd'
+    ? [etcdProgram('etcd')]
+    : [process.execPath, resolve('bin/quorate.js'), 'etcd'];
+
+/** Compiles a program for each package. @returns the folder of each, by its name */
+async function compile(stage: Stage): Promise<ReadonlyMap<string, string>> {
+  const replaced: Record<string, string> = {};
+  for (const name of fs.readdirSync(tests)) {
+    if (name.endsWith('_test.go') && !ofApi.test(name)) replaced[join(tests, name)] = '';
+  }
+  for (const name of ['cluster.go', 'member.go']) {
+    replaced[join(tests, name)] = resolve('test/compat/go/integration', name);
+  }
+  const overlay = stage.path('overlay.json');
+  fs.writeFileSync(overlay, JSON.stringify({ Replace: replaced }));
+  const words = [
+    'test',
+    '-c',
+    '-vet=off',
+    '-ldflags=-s -w',
+    '-overlay',
+    overlay,
+    '-o',
+    stage.path(''),
+  ];
+  const paths = packages.map((name) => `./${name}`);
+  await outputOf([go, ...words, ...paths], { cwd: tests, env: goEnvironment });
+  return new Map(packages.map((name) => [basename(join(tests, name)), join(tests, name)]));
+}
+
+/** Runs one test program in the folder of its package. */
+type Run = (program: string, words: readonly string[], firstPort?: number) => Promise<Ending>;
+
+/** Runs each test in a process of its own, and prints the output of those that fail. */
+async function runAll(run: Run, names: readonly string[]) {
+  const [waiting, failed, skipped] = [[...names], [] as string[], [] as string[]];
+  const work = async (firstPort: number): Promise<void> => {
+    for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
+      const [program = '', test] = name.split('/');
+      const words = ['-test.v', '-test.timeout=3m', '-test.run', `^${test}$`];
+      const { isOk, output } = await run(program, words, firstPort);
+      if (/^--- SKIP/m.test(output)) skipped.push(name);
+      if (isOk) continue;
+      failed.push(name);
+      console.log(`── ${name}\n${output.split('\ngoroutine ')[0]?.slice(-3000)}`);
+    }
+  };
+  await Promise.all(firstPorts.map(work));
+  return { failed, skipped };
+}
+
+/** See the head of the file. */
+export const clientv3: Check = {
+  needs: [go],
+  serverNames: [],
+  run: async (stage) => {
+    const folders = await compile(stage);
+    const env = { SERVER_COMMAND: JSON.stringify(serverCommand), TMPDIR: stage.path('') };
+    const run: Run = (program, words, firstPort) =>
+      runProgram([stage.path(`${program}.test`), ...words], {
+        cwd: folders.get(program) ?? '',
+        env: { ...env, FIRST_PORT: `${firstPort}` },
+      });
+    const all: string[] = [];
+    for (const program of folders.keys()) {
+      const { output } = await run(program, ['-test.list', '^(Test|Example)']);
+      for (const test of output.match(/^\w+$/gm) ?? []) all.push(`${program}/${test}`);
+    }
+    const names = chosen(all, leftOut);
+    const { failed, skipped } = await runAll(run, names);
+    if (failed.length > 0) throw new Error(`of ${names.length} tests, these failed: ${failed}`);
+    const rest = `${skipped.length} skip themselves, ${all.length - names.length} are left out`;
+    return `${names.length - skipped.length} of etcd's own tests passed; ${rest}`;
+  },
+};
