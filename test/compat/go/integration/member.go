@@ -373,7 +373,9 @@ func (m *member) forward(peer net.Conn) {
 
 // Whether the process has the other end of this connection. Linux tells the inode of that socket.
 func (m *member) hasOpened(connection net.Conn) bool {
-	if !m.isRunning() {
+	// The test may stop the member meanwhile.
+	process := m.process
+	if process == nil {
 		return false
 	}
 	from, to := connection.RemoteAddr().(*net.TCPAddr), connection.LocalAddr().(*net.TCPAddr)
@@ -381,7 +383,7 @@ func (m *member) hasOpened(connection net.Conn) bool {
 	must(err)
 	pattern := fmt.Sprintf(`:%04X \w+:%04X(?: +\S+){6} +(\d+)`, from.Port, to.Port)
 	row := regexp.MustCompile(pattern).FindSubmatch(table)
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", m.process.Pid))
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", process.Pid))
 	for _, file := range files {
 		if target, _ := os.Readlink(file); row != nil && target == "socket:["+string(row[1])+"]" {
 			return true
