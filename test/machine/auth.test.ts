@@ -202,4 +202,17 @@ test('only root ends a session of ZooKeeper', () => {
   assert.is(sessions.size, 0);
 });
 
+test('the keys of a lease are checked once, however many puts of a transaction name it', () => {
+  const bench = new Users({ access: 'write', ...range('a', 'z') }).enable();
+  const leases = bench.machine.leases;
+  const asked: unknown[] = [];
+  leases.state = (lease) => {
+    asked.push(lease);
+    return null;
+  };
+  const success = [put('a', 1), put('b', 2), put('c', 1), put('d', 2)];
+  bench.session(bench.ann)({ op: 'txn', compares: [], success, failure: [] });
+  assert.equal(asked, [1, 2]);
+});
+
 test.run();

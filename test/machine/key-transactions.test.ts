@@ -296,4 +296,10 @@ test('outside the log only what writes nothing is done', () => {
   assert.is(stateHash(machine), before);
 });
 
+test('a written key counts once for the reply, however many deletions contain it', () => {
+  const deletion = txn([], [remove('a..c', true)]);
+  const op = txn([], [txn([], [put('b', 'v'.repeat(3_000_000))]), deletion, deletion]);
+  assert.is(outcome(new Bench().apply({ ...op, tag: null })), 'txn');
+});
+
 test.run();

@@ -51,9 +51,9 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-gap-joined',
-    file: auth,
-    from: 'last === undefined || from > last.end',
-    to: 'last === undefined',
+    file: 'src/machine/keys/key-span.ts',
+    from: ' && (before.end === null || from <= before.end)',
+    to: '',
     killer: inMachine('exactly if each key'),
     why: 'a user gets the keys between two permissions',
   },

@@ -15,12 +15,11 @@ import {
   type ChangeAuth,
   type KeyAccess,
   type Need,
-  type Permission,
   root,
   type User,
 } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
-import { isWithin, type KeySpan, spanOf } from '../keys/key-span.js';
+import { SpanSet, spanOf } from '../keys/key-span.js';
 import type { LeaseBook } from '../leases/leases.js';
 import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
@@ -44,10 +43,10 @@ const notPermitted: ErrorInfo = {
   message: 'no role of this user has a permission for these keys',
 };
 
-/** The keys that a user may read and write: sorted spans that do not touch each other. */
-type Rights = Readonly<Record<KeyAccess['access'], readonly KeySpan[]>>;
+/** The keys that a user may read and write. */
+type Rights = Readonly<Record<KeyAccess['access'], SpanSet>>;
 
-const noRights: Rights = { read: [], write: [] };
+const noRights: Rights = { read: new SpanSet(), write: new SpanSet() };
 
 /** See the head of the file. */
 export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
@@ -90,13 +89,14 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     if (need === 'root') return notRoot;
     // A certificate may name a user who does not exist.
     const rights = user === undefined ? noRights : this.#rightsOf(user);
-    return need.every((each) => this.#allows(rights[each.access], each)) ? null : notPermitted;
+    const isAllowed = withEachLeaseOnce(need).every((one) => this.#allows(rights[one.access], one));
+    return isAllowed ? null : notPermitted;
   }
 
-  #allows(spans: readonly KeySpan[], wanted: KeyAccess): boolean {
+  #allows(spans: SpanSet, wanted: KeyAccess): boolean {
     if ('range' in wanted) {
       const { from, end } = spanOf(wanted.range);
-      const span = spanWith(spans, from);
+      const span = spans.spanWith(from);
       return span !== null && (span.end === null || (end !== null && end <= span.end));
     }
     // Its end would delete znodes, for which roles give no permission.
@@ -104,7 +104,7 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     const leases = wanted.lease === 'all' ? this.#leases.list(0, leasesMax) : [wanted.lease];
     for (const lease of leases) {
       for (const key of this.#leases.state(lease)?.keys ?? []) {
-        if (spanWith(spans, key) === null) return false;
+        if (spans.spanWith(key) === null) return false;
       }
     }
     return true;
@@ -115,8 +115,8 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     if (rights === undefined) {
       const all = user.roles.flatMap((role) => this.#state.roles.get(role) ?? []);
       rights = {
-        read: joined(all.filter(({ access }) => access !== 'write')),
-        write: joined(all.filter(({ access }) => access !== 'read')),
+        read: new SpanSet(all.filter(({ access }) => access !== 'write').map(spanOf)),
+        write: new SpanSet(all.filter(({ access }) => access !== 'read').map(spanOf)),
       };
       this.#rights.set(user, rights);
     }
@@ -152,29 +152,11 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
   }
 }
 
-/** Joins permissions that overlap or touch. */
-function joined(permissions: readonly Permission[]): readonly KeySpan[] {
-  const sorted = permissions.map(spanOf).sort((a, b) => (a.from < b.from ? -1 : 1));
-  const spans: KeySpan[] = [];
-  for (const { from, end } of sorted) {
-    const last = spans.at(-1);
-    if (last?.end === null) break;
-    if (last === undefined || from > last.end) spans.push({ from, end });
-    else if (end === null || end > last.end) spans[spans.length - 1] = { from: last.from, end };
-  }
-  return spans;
-}
-
-/** The span that contains a key; null: none. */
-function spanWith(spans: readonly KeySpan[], key: KeySpan['from']): KeySpan | null {
-  for (let low = 0, high = spans.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    const span = spans[middle] as KeySpan;
-    if (isWithin(key, span)) return span;
-    if (key < span.from) high = middle;
-    else low = middle + 1;
-  }
-  return null;
+/** The check of a lease reads all its keys, and each put of a transaction may name it. */
+function withEachLeaseOnce(need: readonly KeyAccess[]): readonly KeyAccess[] {
+  if (need.length <= 2) return need;
+  const idOf = (one: KeyAccess) => ('lease' in one ? `${one.access} ${one.lease}` : one);
+  return [...new Map(need.map((one) => [idOf(one), one])).values()];
 }
 
 function* rowsOf({ revision, tokenKey, roles, users }: AuthState): Generator<AuthRow> {

@@ -23,3 +23,48 @@ export function spanOf({ key, end }: KeyRange): KeySpan {
 export function isWithin(key: ByteText, { from, end }: KeySpan): boolean {
   return key >= from && (end === null || key < end);
 }
+
+/** The keys of many spans. A key is found in logarithmic time. */
+export class SpanSet {
+  /** Sorted, not empty, and they do not touch each other. */
+  readonly #spans: KeySpan[] = [];
+
+  constructor(spans: readonly KeySpan[] = []) {
+    for (const span of spans) this.add(span);
+  }
+
+  get spans(): readonly KeySpan[] {
+    return this.#spans;
+  }
+
+  /** Adds a span, and joins it with those that it overlaps or touches. */
+  add({ from, end }: KeySpan): void {
+    if (end !== null && end <= from) return;
+    const spans = this.#spans;
+    const after = this.#countUpTo(from);
+    const before = spans[after - 1];
+    const isJoined = before !== undefined && (before.end === null || from <= before.end);
+    const first = isJoined ? after - 1 : after;
+    const next = end === null ? spans.length : this.#countUpTo(end);
+    const lastEnd = next > first ? (spans[next - 1] as KeySpan).end : end;
+    const joinedEnd = end === null || (lastEnd !== null && lastEnd < end) ? end : lastEnd;
+    spans.splice(first, next - first, { from: isJoined ? before.from : from, end: joinedEnd });
+  }
+
+  /** The joined span that contains a key; null: none. */
+  spanWith(key: ByteText): KeySpan | null {
+    const span = this.#spans[this.#countUpTo(key) - 1];
+    return span !== undefined && isWithin(key, span) ? span : null;
+  }
+
+  /** How many spans begin at a key or before it. */
+  #countUpTo(key: ByteText): number {
+    let low = 0;
+    for (let high = this.#spans.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((this.#spans[middle] as KeySpan).from <= key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}

@@ -35,7 +35,7 @@ import type { KeyRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { keyRows } from './key-rows.js';
 import { KeyScan, revisionFault } from './key-scan.js';
-import { isWithin, spanOf } from './key-span.js';
+import { SpanSet, spanOf } from './key-span.js';
 import { keyOpFault } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
 import { answerBytesOf, type KeyVersion, keyValueOf, keyValuesOf } from './key-version.js';
@@ -92,11 +92,12 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   /** Bytes that remain for the answer of the current command. */
   #answerBytesLeft = 0;
   /** Of the current command: its entry, how many leases it grants, the writes of keys that were
-   * checked, its appends, and the results of those that `#run` has not reached, the last one
-   * first. */
+   * checked, the keys that its deletions return, its appends, and the results of those that `#run`
+   * has not reached, the last one first. */
   #meta = noEntry;
   #newLeases = 0;
   readonly #written: { readonly key: ByteText; readonly valueBytes: number }[] = [];
+  #returned: SpanSet | null = null;
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
 
@@ -164,7 +165,9 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     this.#meta = meta;
     this.#newLeases = 0;
     // Of two errors of a single put, etcd reports that of the lease.
-    const fault = (step.op === 'put' ? this.#leaseFault(step.put) : null) ?? this.#faultOf(step);
+    const leaseFault = step.op === 'put' ? this.#leaseFault(step.put) : null;
+    const fault = leaseFault ?? this.#faultOf(step) ?? this.#writtenFault();
+    this.#returned = null;
     if (this.#written.length > 0) this.#written.length = 0;
     if (this.#appends.length === 0) return fault ?? this.#run(step);
     const appends = this.#appends.splice(0);
@@ -275,12 +278,19 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     return null;
   }
 
-  /** Reserves space for the keys that a deletion returns, also for those of this command. */
+  /** Reserves space for the present keys that a deletion returns. */
   #deletedFault(op: DeleteRangeOp): ErrorInfo | null {
-    this.#eachLive(op, (version) => this.#reserve(version));
-    const span = spanOf(op);
+    this.#returned ??= new SpanSet();
+    this.#returned.add(spanOf(op));
+    return this.#eachLive(op, (version) => this.#reserve(version)) ? null : tooLargeAnswer;
+  }
+
+  /** Reserves space for the keys that this command writes, and then deletes and returns. */
+  #writtenFault(): ErrorInfo | null {
+    const returned = this.#returned;
+    if (returned === null) return null;
     for (const { key, valueBytes } of this.#written) {
-      if (isWithin(key, span)) this.#answerBytesLeft -= answerBytesOf(key, valueBytes);
+      if (returned.spanWith(key) !== null) this.#answerBytesLeft -= answerBytesOf(key, valueBytes);
     }
     return this.#answerBytesLeft < 0 ? tooLargeAnswer : null;
   }

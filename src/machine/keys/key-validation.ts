@@ -9,7 +9,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../base/limits.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { KeyOp, KeyRange, TxnOp } from '../commands/key-commands.js';
-import { isWithin, type KeySpan, spanOf } from './key-span.js';
+import { SpanSet, spanOf } from './key-span.js';
 
 /** Returns why an operation is never allowed, or null. */
 export function keyOpFault(op: KeyOp): ErrorInfo | null {
@@ -88,7 +88,7 @@ function shapeFault(txn: TxnOp, counted: { left: number }): ErrorInfo | null {
 /** The keys that operations may write. */
 interface Writes {
   readonly puts: ReadonlySet<ByteText>;
-  readonly deletions: readonly KeySpan[];
+  readonly deletions: SpanSet;
 }
 
 /**
@@ -97,9 +97,9 @@ interface Writes {
  */
 function writesOf(ops: readonly KeyOp[]): Writes | null {
   const puts = new Set<ByteText>();
-  const deletions = ops.filter((op) => op.op === 'deleteRange').map(spanOf);
+  const deletions = new SpanSet(ops.filter((op) => op.op === 'deleteRange').map(spanOf));
   const mayPut = (key: ByteText): boolean => {
-    if (puts.has(key) || deletions.some((span) => isWithin(key, span))) return false;
+    if (puts.has(key) || deletions.spanWith(key) !== null) return false;
     puts.add(key);
     return true;
   };
@@ -109,7 +109,8 @@ function writesOf(ops: readonly KeyOp[]): Writes | null {
     if (success === null || failure === null) return null;
     // Only one branch is executed, so both may write the same keys.
     if (![...new Set([...success.puts, ...failure.puts])].every(mayPut)) return null;
-    deletions.push(...success.deletions, ...failure.deletions);
+    for (const span of [...success.deletions.spans, ...failure.deletions.spans])
+      deletions.add(span);
   }
   for (const op of ops) {
     if ((op.op === 'put' || op.op === 'add') && !mayPut(byteText(op.key))) return null;
