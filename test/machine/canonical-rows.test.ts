@@ -11,6 +11,7 @@ import { MachineRestoring } from '../../src/machine/restoring.js';
 import { canonicalRows } from '../../src/machine/snapshot/canonical-rows.js';
 import { decodeRows, StateChunks } from '../../src/wire/log/state-codec.js';
 import { Bench, base, text } from './fixtures.js';
+import { put } from './key-ops.js';
 import { applyStep, History } from './snapshot-world.js';
 import { stateHash } from './state-hash.js';
 
@@ -51,6 +52,16 @@ test('the words of an error are no part of the state, its code is', () => {
   const reply = rows.find((row) => row.kind === 'reply')?.reply;
   assert.is(reply?.kind, 'refused');
   assert.equal(reply?.kind === 'refused' && reply.error, { code: 'BAD_REQUEST', message: '' });
+});
+
+test('neither are the words of an error among gathered puts', () => {
+  const bench = new Bench();
+  const tag = { session: bench.register(), sequence: 1, acknowledgedBelow: 1 };
+  bench.apply({ op: 'putEach', tag, puts: [put('a', '1', { lease: 7 })] });
+  const rows = [...canonicalRows(bench.machine.freeze().rows)];
+  const reply = rows.find((row) => row.kind === 'reply')?.reply;
+  const [first] = reply?.kind === 'putEach' ? reply.replies : [];
+  assert.equal(first?.kind === 'refused' && first.error, { code: 'LEASE_NOT_FOUND', message: '' });
 });
 
 test.run();

@@ -7,7 +7,7 @@
  * Invariant: machines that applied the same entries give the same rows here, whatever their pasts.
  */
 
-import type { Reply } from '../commands/commands.js';
+import type { PutReply, Reply } from '../commands/commands.js';
 import type { OffsetIndexRow, StateRow, TimeIndexRow } from './state-rows.js';
 
 /** Yields the canonical form of `rows`. Both can be iterated only once. */
@@ -54,6 +54,9 @@ function* singleMarks({ kind, offsets, ...base }: TimeIndexRow): Generator<State
 }
 
 function withoutWords(reply: Reply): Reply {
+  if (reply.kind === 'putEach') {
+    return { ...reply, replies: reply.replies.map((one) => withoutWords(one) as PutReply) };
+  }
   if (reply.kind !== 'refused') return reply;
   const { code, expected } = reply.error;
   const error = { code, message: '', ...(expected === undefined ? {} : { expected }) };
