@@ -13,7 +13,7 @@ import {
   storedRepliesMax,
 } from '../../src/machine/sessions/sessions.js';
 import { Bench, outcome } from './fixtures.js';
-import { put } from './key-ops.js';
+import { put, remove, txn } from './key-ops.js';
 
 const tag = (session: number, sequence: number, acknowledgedBelow = 1): SessionTag => {
   return { session, sequence, acknowledgedBelow };
@@ -292,6 +292,16 @@ test('large replies are bounded: for a session by waiting, for all by the least 
   assert.is(outcome(bench.put('k', 'v', tag(idle, 2))), 'put', 'it kept nothing large');
   const newest = others.at(-1) as number;
   assert.is(swap(newest, 2, 2), 'put');
+});
+
+test('the results of a transaction count as stored bytes, also if they contain no keys', () => {
+  const bench = new Bench();
+  const session = bench.register();
+  const op = txn([], Array(16_000).fill(remove('a')));
+  const outcomes = [1, 2, 3, 4, 5, 6, 7].map((sequence) => {
+    return outcome(bench.apply({ ...op, tag: tag(session, sequence) }));
+  });
+  assert.is(outcomes.join(' '), 'txn txn txn txn txn txn OVERLOADED');
 });
 
 test.run();

@@ -21,9 +21,6 @@ import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 /** Estimated bytes of an idempotency key in V8, without its text and the values in its reply. */
 const keyCost = 450;
 
-/** The same of each result and key-value pair in its reply. */
-const resultCost = 100;
-
 interface UsedKey extends Deadline<string> {
   readonly reply: Reply;
 }
@@ -88,14 +85,7 @@ function hasWritten(result: Reply | KeyResult): boolean {
 }
 
 function bytesOf({ id, reply }: UsedKey): number {
-  return keyCost + id.length + replyBytes(reply) + resultCost * resultsIn(reply);
-}
-
-function resultsIn(result: Reply | KeyResult): number {
-  if (result.kind === 'txn')
-    return result.results.reduce((sum, one) => sum + 1 + resultsIn(one), 0);
-  if (result.kind === 'deleted') return result.prevKvs.length;
-  return result.kind === 'range' ? result.keys.length : 0;
+  return keyCost + id.length + replyBytes(reply);
 }
 
 function* rowsOf(keys: Iterable<UsedKey>): Generator<IdempotencyRow> {

@@ -35,6 +35,9 @@ const sessionBytesMax = 8 * 1024 * 1024;
  * recently used first. */
 export const repliesBytesMax = 64 * 1024 * 1024;
 
+/** Estimated bytes in V8 of each result and key-value pair in a list of a reply. */
+const resultCost = 100;
+
 /** Delay after which a client that did not acknowledge may retry, milliseconds. */
 const retryAfterMillis = 100;
 
@@ -312,11 +315,11 @@ function resultBytes(result: KeyResult): number {
     case 'put':
       return result.prevKv === null ? 0 : pairBytes(result.prevKv);
     case 'deleted':
-      return result.prevKvs.reduce((sum, pair) => sum + pairBytes(pair), 0);
+      return result.prevKvs.reduce((sum, pair) => sum + resultCost + pairBytes(pair), 0);
     case 'range':
-      return result.keys.reduce((sum, pair) => sum + pairBytes(pair), 0);
+      return result.keys.reduce((sum, pair) => sum + resultCost + pairBytes(pair), 0);
     case 'txn':
-      return result.results.reduce((sum, each) => sum + resultBytes(each), 0);
+      return result.results.reduce((sum, each) => sum + resultCost + resultBytes(each), 0);
     default:
       return 0;
   }
