@@ -1,5 +1,5 @@
 /**
- * The header of a renewal that takes long, as during a failover.
+ * Renewals that take long, as during a failover.
  */
 
 import { test } from 'uvu';
@@ -24,6 +24,23 @@ test('a renewal shows the revision from before it, and the term from after it', 
   Object.assign(replica, { revision: 6, term: 2 });
   answers[0]?.({ ok: true, value: { kind: 'leasesRenewed', ttls: [3000], index: 9, term: 2 } });
   assert.equal(sent, [{ header: { revision: 5, raft_term: 2 }, ID: 7, TTL: 3 }]);
+});
+
+test('a call is paused while many of its renewals wait', () => {
+  const answers: WriteAnswer[] = [];
+  const context = {
+    replica: {},
+    header: () => ({}),
+    session: { executeRepeatable: (_command: object, answer: WriteAnswer) => answers.push(answer) },
+  };
+  const pauses: boolean[] = [];
+  const call = { send: () => undefined, setPaused: (isPaused: boolean) => pauses.push(isPaused) };
+  const method = leaseService(context as unknown as EtcdContext)['LeaseKeepAlive'] as StreamMethod;
+  const receiver = method.open(call as unknown as Call<never>);
+  for (let i = 0; i < 5000 && pauses.length === 0; i++) receiver.message({ ID: 7 } as never);
+  assert.equal(pauses, [true]);
+  answers[0]?.({ ok: true, value: { kind: 'leasesRenewed', ttls: [3000], index: 9, term: 2 } });
+  assert.equal(pauses, [true, false]);
 });
 
 test.run();

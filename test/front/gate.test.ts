@@ -11,7 +11,13 @@ import { type Credentials, Gate } from '../../src/front/base/gate.js';
 import { LocalState } from '../../src/front/base/local-state.js';
 import { ServerSession } from '../../src/front/base/server-session.js';
 import { guarded } from '../../src/front/grpc/guarded-calls.js';
-import { type Call, type UnaryMethod, unary } from '../../src/grpc/methods.js';
+import {
+  type Call,
+  type StreamMethod,
+  streaming,
+  type UnaryMethod,
+  unary,
+} from '../../src/grpc/methods.js';
 import { MessageType } from '../../src/grpc/protobuf.js';
 import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
@@ -167,6 +173,26 @@ test('a password that is changed during its check gives no token', () => {
     gate.local.catchUp(() => undefined);
   };
   assert.is(cluster.token(gate, change), 'wrong');
+});
+
+test('a method cannot resume its stream while a request waits for its check', () => {
+  const gate = new Cluster().server();
+  gate.local.catchUp = () => undefined;
+  gate.replica.onAuthChanged = () => () => undefined;
+  const Empty = new MessageType({});
+  let resume = (): void => assert.unreachable();
+  const nothing = (): void => undefined;
+  const Talk = streaming(Empty, Empty, (call) => {
+    resume = () => call.setPaused(false);
+    return { message: nothing, ended: nothing, cancelled: nothing };
+  });
+  const errorOf = () => ({ code: 0, message: '' });
+  const method = guarded({ gate, rules: {}, errorOf }, { own: { Talk } })['own']?.['Talk'];
+  const pauses: boolean[] = [];
+  const call = { client: {}, setPaused: (isPaused: boolean) => pauses.push(isPaused) };
+  (method as StreamMethod).open(call as unknown as Call<never>).message({} as never);
+  resume();
+  assert.equal(pauses, [true, true]);
 });
 
 test.run();

@@ -29,6 +29,9 @@ import {
 /** The shortest time to live that etcd grants with its default settings. */
 const secondsMin = 2;
 
+/** A call receives no more renewals while this many of them wait for the log. */
+const unansweredMax = 1024;
+
 /** The methods by their names. */
 export function leaseService(context: EtcdContext): Service {
   const { replica } = context;
@@ -63,8 +66,10 @@ export function leaseService(context: EtcdContext): Service {
       return {
         message: ({ ID }) => {
           unanswered += 1;
+          if (unanswered === unansweredMax) call.setPaused(true);
           keepAlive(context, call, ID, () => {
             unanswered -= 1;
+            if (unanswered === unansweredMax - 1) call.setPaused(false);
             endIfDone();
           });
         },

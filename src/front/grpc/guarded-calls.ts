@@ -96,6 +96,8 @@ class GuardedCall implements Call<never> {
   #hasWritten = false;
   /** Whether the method wants no more requests now. */
   #isPaused = false;
+  /** Whether a request of a stream waits for its check. No other one may arrive meanwhile. */
+  #isWaiting = false;
   /** Users and roles at the last check. */
   #checked: AuthState | undefined;
   /** Tells the method that the call has ended early. */
@@ -121,25 +123,24 @@ class GuardedCall implements Call<never> {
     this.#checkAtChanges();
     const receiver = open(this);
     this.#left = () => receiver.cancelled();
-    let isWaiting = false;
     let hasEnded = false;
     return {
       message: (request) => {
         if (this.#hasWritten) return receiver.message(request);
         let isPaused = false;
-        isWaiting = true;
+        this.#isWaiting = true;
         this.#admit(request, () => {
-          isWaiting = false;
+          this.#isWaiting = false;
           receiver.message(request);
           if (hasEnded && !this.isOver) receiver.ended();
           if (isPaused) this.#call.setPaused(this.#isPaused);
         });
-        isPaused = isWaiting;
+        isPaused = this.#isWaiting;
         if (isPaused) this.#call.setPaused(true);
       },
       ended: () => {
         hasEnded = true;
-        if (!isWaiting) receiver.ended();
+        if (!this.#isWaiting) receiver.ended();
       },
       cancelled: () => this.#cancelled(),
     };
@@ -247,7 +248,7 @@ class GuardedCall implements Call<never> {
 
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused;
-    this.#call.setPaused(isPaused);
+    this.#call.setPaused(isPaused || this.#isWaiting);
   }
 
   send(message: never): void {
