@@ -287,6 +287,18 @@ compat-deps: etcd-deps ## Install the programs of make compat, with micromamba, 
 	@[ -d "$(CLIENTS)/node_modules/etcd3" ] || npm install --prefix "$(CLIENTS)" --ignore-scripts \
 	  --no-audit --no-fund --loglevel=error etcd3@1.1.2
 
+compat-deps: zookeeper-compat-deps
+.PHONY: zookeeper-compat-deps
+# The installation of Debian's package for ClickHouse would start it, so that one is only unpacked.
+zookeeper-compat-deps: zookeeper-deps
+	@apt-get install -y -q --no-install-recommends clickhouse-common python3-pytest \
+	  python3-mock python3-objgraph default-jdk-headless junit5 libguava-java libassertj-core-java \
+	  libcommons-math-java libjackson2-dataformat-yaml libjackson2-databind-java autoconf automake \
+	  libtool pkg-config >/dev/null || echo "install ClickHouse and ZooKeeper's clients" >&2
+	@test/compat/zookeeper/install.sh "$(HOME)/.cache/quorate/zookeeper"
+	@[ -e "$(TOOLS)-solr/bin/solr" ] || micromamba create -y -q -p "$(TOOLS)-solr" -c conda-forge \
+	  apache-solr=10.0.0 || echo "install micromamba, or the check of Solr is skipped" >&2
+
 # Debian's package is only unpacked, because its installation would start Prometheus.
 monitoring-deps: ## Fetch promtool with apt-get; it tests the alert rules
 	@if command -v promtool >/dev/null || [ -e "$(TOOLS)-monitoring/usr/bin/promtool" ]; then :; \
@@ -308,7 +320,7 @@ screenshots: build ## Take the pictures of the console for the README; FOLDER=DI
 bench-console: build ## What metrics and readers of the console cost; KEYS CLIENTS ROUNDS SECONDS
 	@exec $(NODE_TS) test/bench/console-cost.ts
 
-compat: build ## Run etcd's clients, Kubernetes, Patroni, … on Quorate; ONLY=patroni runs one
+compat: build ## Run real clients, Kubernetes, Patroni, Solr, … on Quorate; ONLY=patroni runs one
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(call quote_each,$(ONLY))
 
 compat-failover: build ## Time to the next put of etcd's Go client, on Quorate and etcd; KILLS=20

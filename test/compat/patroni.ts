@@ -5,22 +5,33 @@
 
 import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
-import { promisify } from 'node:util';
+import { isDeepStrictEqual, promisify } from 'node:util';
 import * as assert from 'uvu/assert';
 import { freePort } from '../process/free-port.js';
 import type { Check, Stage } from './stage.js';
+import { ask } from './zookeeper/programs.js';
 
 /** PostgreSQL does not run as root. This is the user `nobody`. */
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
 
+/** Patroni's name for the protocol. */
+type Store = 'etcd3' | 'zookeeper';
+
+/** A value that changes whenever a key of Patroni is written. */
+async function stateOf(stage: Stage, store: Store, name: string): Promise<unknown> {
+  const path = `/service/shop/${name}`;
+  if (store === 'zookeeper') return (await ask(stage, { op: 'exists', path })).stat;
+  return (await stage.servers.client()).get(path);
+}
+
 /** Starts Patroni, which starts PostgreSQL. */
-async function startNode(stage: Stage, name: string) {
+async function startNode(stage: Stage, name: string, store: Store) {
   const [api, port] = [`127.0.0.1:${await freePort()}`, await freePort()];
   const data = stage.path(name);
   const settings = {
     scope: 'shop',
     name,
-    etcd3: { hosts: stage.addresses },
+    [store]: { hosts: stage.addresses },
     restapi: { listen: api, connect_address: api },
     bootstrap: {
       dcs: { ttl: 20, loop_wait: 1, retry_timeout: 5 },
@@ -53,27 +64,27 @@ async function startNode(stage: Stage, name: string) {
 }
 
 /** See the head of the file. */
-export const patroni: Check = {
+export const patroni = (store: Store): Check => ({
   needs: ['patroni', 'postgres'],
   run: async (stage) => {
     fs.chmodSync(stage.servers.folder, 0o777);
-    const first = await startNode(stage, 'first');
+    const first = await startNode(stage, 'first', store);
     await stage.until('a primary', () => first.is('primary'));
-    const second = await startNode(stage, 'second');
+    const second = await startNode(stage, 'second', store);
     await first.sql("create table orders as select 'tea' as item");
     const items = (): Promise<string> => second.sql('select * from orders');
     await stage.until('a replica', async () => (await items()) === 'tea\n');
-    const client = await stage.servers.client();
-    const holder = await client.get('/service/shop/leader');
+    const holder = await stateOf(stage, store, 'leader');
+    assert.ok(holder);
     await stage.withoutLeader(async () => {
       await first.sql("insert into orders values ('milk')");
       // The primary reports its new position only while it holds the lock.
-      const status = await client.get('/service/shop/status');
+      const status = await stateOf(stage, store, 'status');
       await stage.until('a report', async () => {
         await first.sql('create temporary table busy as select 1');
-        return (await client.get('/service/shop/status'))?.version !== status?.version;
+        return !isDeepStrictEqual(await stateOf(stage, store, 'status'), status);
       });
-      assert.equal(await client.get('/service/shop/leader'), holder, 'the primary has stayed');
+      assert.equal(await stateOf(stage, store, 'leader'), holder, 'the primary has stayed');
       await stage.until('replication', async () => (await items()) === 'tea\nmilk\n');
       first.kill();
       await stage.until('a new primary', () => second.is('primary'));
@@ -82,4 +93,4 @@ export const patroni: Check = {
     assert.is(await items(), 'tea\nmilk\n');
     return 'the primary stayed when the leader was killed, and the replica took over after it';
   },
-};
+});

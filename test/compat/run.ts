@@ -1,6 +1,6 @@
 /**
- * `make compat`: real programs use Quorate as their etcd, while its leader is killed. A program
- * that is not installed is skipped; `make compat-deps` installs them.
+ * `make compat`: real programs use Quorate as their etcd or ZooKeeper, while its leader is killed.
+ * A program that is not installed is skipped; `make compat-deps` installs them.
  *
  * Usage: node --import tsx test/compat/run.ts [NAME …]
  */
@@ -16,17 +16,19 @@ import { patroni } from './patroni.js';
 import { pythonEtcd3, pythonEtcd3gw } from './python.js';
 import { type Check, Stage } from './stage.js';
 import { traefik } from './traefik.js';
+import { zooKeeperChecks } from './zookeeper/checks.js';
 
 const checks: Readonly<Record<string, Check>> = {
   coredns,
   traefik,
-  patroni,
+  patroni: patroni('etcd3'),
   kubernetes,
   etcdctl,
   'npm-etcd3': npmEtcd3,
   'python-etcd3': pythonEtcd3,
   'python-etcd3gw': pythonEtcd3gw,
   clientv3,
+  ...zooKeeperChecks,
 };
 
 const asked = process.argv.slice(2);
