@@ -30,7 +30,7 @@ export const zxidsPerEpoch = 2 ** 32;
 export const specialOwner = { container: -(2n ** 63n), ttl: -(2n ** 56n) } as const;
 
 /** The ACL that allows everything. */
-export const openAcl: readonly AclEntry[] = [
+const openAcl: readonly AclEntry[] = [
   { permissions: permission.all, scheme: 'world', id: 'anyone' },
 ];
 
