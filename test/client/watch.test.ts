@@ -95,7 +95,7 @@ test('what is asked for: keys, from when, which changes, what was before', async
 const wrong: readonly [WatchOptions, RegExp][] = [
   [{}, /a key, a prefix, or/],
   [{ key: 'a', prefix: 'b' }, /a key, a prefix, or/],
-  [{ key: '' }, /1 to 4096 bytes/],
+  [{ key: '' }, /1 to 2097152 bytes/],
   [{ key: 'a', revision: -1 }, /^revision must be a whole/],
   [{ key: 'a', only: 'both' as 'put' }, /^only must be one of 'put', 'delete'/],
   [{ key: 'a', since: 5 } as WatchOptions, /"since"/],

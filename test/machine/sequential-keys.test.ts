@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { keyBytesMax } from '../../src/base/limits.js';
 import type { Claim, PutOp } from '../../src/machine/commands/key-commands.js';
 import { sequentialKey } from '../../src/machine/commands/key-commands.js';
 import { Bench, outcome, text } from './fixtures.js';
@@ -67,7 +68,7 @@ const errors: [string, Parameters<typeof txn>[1], string][] = [
   ['one that keeps a value', [next('a', { value: null })], 'NOT_FOUND'],
   ['one that keeps a lease', [next('a', { lease: null })], 'NOT_FOUND'],
   ['one on a lease that is not there', [next('a', { lease: 7 })], 'LEASE_NOT_FOUND'],
-  ['one that grows too long', [next('x'.repeat(4090))], 'TOO_LARGE'],
+  ['one that grows too long', [next('x'.repeat(keyBytesMax - 6))], 'TOO_LARGE'],
 ];
 
 for (const [name, ops, expected] of errors) {
