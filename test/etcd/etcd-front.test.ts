@@ -363,6 +363,18 @@ test('leases are granted, renewed and revoked with their keys', async ({ client 
   assert.is(left[0]?.count, 0);
 });
 
+test('a lease lists all its keys, however long they are', async ({ client }) => {
+  const ID = 4711;
+  await client.call('Lease/LeaseGrant', grant, { ID, TTL: 60 });
+  for (const letter of 'uvwxy') {
+    await client.call('KV/Put', put, { key: bytes(letter.repeat(1_000_000)), lease: ID });
+  }
+  const types = [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse] as const;
+  const found = await client.call('Lease/LeaseTimeToLive', types, { ID, keys: true });
+  assert.is(found.messages[0]?.keys.length, 5);
+  await client.call('Lease/LeaseRevoke', [messages.LeaseRequest, messages.HeaderOnly], { ID });
+});
+
 test('a lock is passed on when its holder releases it', async ({ client }) => {
   const lock = [messages.LockRequest, messages.LockResponse] as const;
   const unlock = [messages.UnlockRequest, messages.HeaderOnly] as const;

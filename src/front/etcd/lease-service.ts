@@ -8,6 +8,7 @@ import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
+import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { LeasesListed } from '../../replica/api.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
@@ -85,7 +86,10 @@ export function leaseService(context: EtcdContext): Service {
       const { ID, keys: withKeys } = request;
       const gone = (): void => call.reply({ header: context.header(), ID, TTL: -1 });
       const answer = (status: LeaseStatus): void => {
-        const { remainingMillis, ttlMillis, keys } = status;
+        const { remainingMillis, ttlMillis, more } = status;
+        // etcd's answer has all keys, also those that one of our own could not hold.
+        const all = more ? context.state.leases.state(ID)?.keys : undefined;
+        const keys = all === undefined ? status.keys : [...all].sort().map(textBytes);
         const TTL = Math.floor(remainingMillis / 1000);
         call.reply({ header: context.header(), ID, TTL, grantedTTL: ttlMillis / 1000, keys });
       };
