@@ -80,7 +80,7 @@ endef
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-console clean lab lab-deps deb executable check-kubernetes
+  bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-sessions bench-console clean lab lab-deps deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -316,6 +316,9 @@ console-deps: ## Install Chromium with apt-get; the tests of the console use it
 
 screenshots: build ## Take the pictures of the console for the README; FOLDER=DIR takes all views there
 	@exec $(NODE_TS) test/console/screenshots.ts $(call quote_each,$(FOLDER))
+
+bench-sessions: build ## 10,000 sessions of ZooKeeper's protocol, on Quorate and ZooKeeper; SESSIONS=n
+	@exec $(NODE_TS) test/bench/many-sessions.ts
 
 bench-console: build ## What metrics and readers of the console cost; KEYS CLIENTS ROUNDS SECONDS
 	@exec $(NODE_TS) test/bench/console-cost.ts

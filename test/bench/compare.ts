@@ -4,7 +4,7 @@
  * the figures; 1 when a part of it failed.
  *
  * Settings, from the environment: ONLY=writes,reads,spread,memory,keys,sizes,joins,failover;
- * SYSTEMS=quorate,etcd,…; API=etcd to use Quorate through etcd's API;
+ * SYSTEMS=quorate,etcd,…; API=etcd or API=zookeeper to use Quorate through that API;
  * ROUNDS (3), SECONDS of each load (2), KILLS of each system (21); REPORT=FILE for the tables,
  * JSON=FILE for every figure of every round.
  */

@@ -6,9 +6,11 @@ import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
 import type { ClientOptions, LoadClient } from './load-client.js';
 import { connectEtcd } from './peers/etcd-client.js';
+import { connectZooKeeper } from './peers/zookeeper-client.js';
 
-/** With `API=etcd`, Quorate gets the same client as etcd. Processes of loads inherit this. */
-export const usesEtcdApi = process.env['API'] === 'etcd';
+/** With `API=etcd` or `API=zookeeper`, Quorate gets the same client as that system. Processes of
+ * loads inherit this. */
+export const api = process.env['API'] || 'native';
 
 interface Library {
   connect(options: ConnectOptions): Promise<Client>;
@@ -18,7 +20,8 @@ const built = new URL('../../dist/index.js', import.meta.url).href;
 
 /** Connects to the leader, or to the first target. */
 export async function connectQuorate(options: ClientOptions): Promise<LoadClient> {
-  if (usesEtcdApi) return connectEtcd(options);
+  if (api === 'etcd') return connectEtcd(options);
+  if (api === 'zookeeper') return connectZooKeeper(options);
   const { targets, isTied, groupRecordsMax } = options;
   const { connect } = (await import(built)) as Library;
   const client = await connect({

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { type ServerProcess, Servers, statusAt } from '../process/servers.js';
 import { needsFolder } from './load-messages.js';
 import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
-import { connectQuorate, usesEtcdApi } from './quorate-client.js';
+import { api, connectQuorate } from './quorate-client.js';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;
@@ -97,10 +97,10 @@ export const quorate: Contender = {
   about: () => {
     const file = new URL('../../package.json', import.meta.url);
     const { version } = JSON.parse(readFileSync(file, 'utf8')) as { readonly version: string };
-    const links = usesEtcdApi ? "etcd's API without TLS" : 'links encrypted';
+    const links = api === 'native' ? 'links encrypted' : `the API of ${api} without TLS`;
     return `Quorate ${version}, its defaults, ${links}, Node ${process.versions.node}`;
   },
-  takes: (work) => usesEtcdApi || !needsFolder(work),
+  takes: (work) => api === 'etcd' || !needsFolder(work),
   connect: async () => connectQuorate,
   cluster: async (servers) => {
     const all = new Servers();

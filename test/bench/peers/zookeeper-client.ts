@@ -16,6 +16,7 @@ const operation = {
   multi: 14,
   reconfig: 16,
 } as const;
+const eventXid = -1;
 const pingXid = -2;
 const lengthBytes = 4;
 const headBytes = 8;
@@ -38,6 +39,7 @@ export class ZooKeeperSession {
   /** Of `#calls`, the next to be answered. */
   #oldest = 0;
   #xid = 0;
+  #notified: () => void = () => {};
   #opened: ((error: Error | null) => void) | null = null;
   readonly #pinger: NodeJS.Timeout;
 
@@ -91,6 +93,12 @@ export class ZooKeeperSession {
   /** @returns bytes of the reply, which holds the value. */
   get(path: Uint8Array): Promise<number> {
     return this.#call(operation.getData, [path, Uint8Array.of(0)]);
+  }
+
+  /** Sets a watch. @param notified called at the next change of the node */
+  watch(path: Uint8Array, notified: () => void): Promise<number> {
+    this.#notified = notified;
+    return this.#call(operation.getData, [path, Uint8Array.of(1)]);
   }
 
   /** Has the server catch up with the leader before it answers what is asked next. */
@@ -152,6 +160,7 @@ export class ZooKeeperSession {
       return;
     }
     if (reply.readInt32BE(0) === pingXid) return;
+    if (reply.readInt32BE(0) === eventXid) return this.#notified();
     const replied = this.#calls[this.#oldest++] as Replied;
     if (this.#oldest > 4096) {
       this.#calls = this.#calls.slice(this.#oldest);
@@ -210,6 +219,7 @@ function number(value: number): Uint8Array {
   return bytes;
 }
 
-function text(value: string): Uint8Array {
+/** A text, such as a path, as ZooKeeper encodes it. */
+export function text(value: string): Uint8Array {
   return Buffer.concat([number(Buffer.byteLength(value)), Buffer.from(value)]);
 }

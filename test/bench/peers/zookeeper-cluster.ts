@@ -32,6 +32,7 @@ const settings = [
   'syncLimit=5',
   'reconfigEnabled=true',
   'skipACL=yes',
+  'maxClientCnxns=0',
   'admin.enableServer=false',
 ];
 
