@@ -298,6 +298,36 @@ test('an entry of the scheme ip allows its network', () => {
   }
 });
 
+test('entries of the scheme auth cannot multiply a long identity', () => {
+  const tree = new Tree();
+  tree.write({ op: 'auth', identities: [{ scheme: 'digest', id: `${'a'.repeat(1000)}:hash` }] });
+  const acl = Array.from({ length: 1000 }, (_, at) => ({
+    permissions: at,
+    scheme: 'auth',
+    id: '',
+  }));
+  assert.is(tree.write(create('/few', { acl: acl.slice(0, 4) })), zkError.none);
+  assert.is(tree.write(create('/many', { acl })), zkError.invalidAcl);
+});
+
+test('a long ACL is read once for the repeated checks of a client, and again for another', () => {
+  let reads = 0;
+  const counted = {
+    permissions: permission.read,
+    scheme: ann.scheme,
+    get id() {
+      reads += 1;
+      return ann.id;
+    },
+  };
+  const [acl, identities] = [Array.from({ length: 100 }, () => counted), [ann]];
+  assert.ok(allows(acl, permission.read, identities));
+  assert.not(allows(acl, permission.write, identities));
+  assert.ok(allows(acl, permission.read, identities));
+  assert.is(reads, 100);
+  assert.not(allows(acl, permission.read, [{ ...ann, id: 'bob:hash' }]));
+});
+
 test('a sequence that has overflowed is written as Java does', () => {
   const suffixes = [7, 2 ** 31 - 1, -(2 ** 31), -5].map(sequenceSuffix);
   assert.equal(suffixes, ['0000000007', '2147483647', '-2147483648', '-000000005']);

@@ -20,18 +20,34 @@ const identityCharsMax = 4096;
 /** The schemes that identify a user. An entry of the scheme `auth` stands for these identities. */
 const userSchemes: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
 
+/** The last check of each long ACL. One `multi` may repeat a check 50,000 times. */
+const lastChecks = new WeakMap<object, { identities: readonly Identity[]; granted: number }>();
+const shortEntriesMax = 4;
+
 /** Whether an ACL gives a client with these identities at least one of the permissions. */
 export function allows(
   acl: readonly AclEntry[],
   permissions: number,
   identities: readonly Identity[],
 ): boolean {
-  for (const entry of acl) {
-    if ((entry.permissions & permissions) === 0) continue;
-    if (entry.scheme === 'world') return true;
-    for (const identity of identities) if (matches(entry, identity)) return true;
+  if (acl.length <= shortEntriesMax) return (granted(acl, identities) & permissions) !== 0;
+  let last = lastChecks.get(acl);
+  if (last?.identities !== identities) {
+    last = { identities, granted: granted(acl, identities) };
+    lastChecks.set(acl, last);
   }
-  return identities.some(({ scheme }) => scheme === 'super');
+  return (last.granted & permissions) !== 0;
+}
+
+/** All permissions that an ACL gives a client with these identities. */
+function granted(acl: readonly AclEntry[], identities: readonly Identity[]): number {
+  let bits = 0;
+  for (const entry of acl) {
+    const applies = entry.scheme === 'world' || identities.some((one) => matches(entry, one));
+    if (applies) bits |= entry.permissions & permission.all;
+    if (bits === permission.all) return bits;
+  }
+  return identities.some(({ scheme }) => scheme === 'super') ? permission.all : bits;
 }
 
 /** The ACL to store for the one that a client asks for; null: that one is not valid. */
@@ -42,10 +58,13 @@ export function storedAcl(
   if (asked.length === 0 || asked.length > entriesMax) return null;
   const distinct = asked.length === 1 ? asked : new Map(asked.map((e) => [keyOf(e), e])).values();
   const stored: AclEntry[] = [];
+  let charsLeft = identityCharsMax;
   for (const entry of distinct) {
     if (entry.scheme === 'auth') {
       const users = identities.filter(({ scheme }) => userSchemes.has(scheme));
-      if (users.length === 0) return null;
+      // Otherwise a request of 16 KB could make an ACL of 4 MB, in the memory of every server.
+      charsLeft -= charsOf(users);
+      if (users.length === 0 || charsLeft < 0) return null;
       for (const { scheme, id } of users) {
         stored.push({ permissions: entry.permissions, scheme, id });
       }
