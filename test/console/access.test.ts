@@ -150,6 +150,8 @@ test('the ACL of a znode hides its data and its children', async () => {
   const space = 'znodes';
   const { rows } = await stage.ask('search', { space, text: 'needle', from: '' });
   assert.equal(rows, [{ key: '/open', excerpt: 'needle' }]);
+  const below = await stage.ask('search', { space, text: '', from: '/closed' });
+  assert.equal([below.rows.length, below.scanned], [2, 2], 'only the children of /zookeeper');
   assert.is(await stage.status('/console/ask/value', { space, key: '/closed', revision: 0 }), 403);
   assert.is(
     await stage.status('/console/ask/folder', { space, prefix: '/closed/', from: '' }),

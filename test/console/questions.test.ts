@@ -6,8 +6,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { Meters } from '../../src/base/meters.js';
+import { EventStreams, type Reader } from '../../src/front/console/event-streams.js';
 import { LoadHistory } from '../../src/front/console/load-history.js';
-import type { Part } from '../../src/front/console/messages.js';
+import type { Failure, Part } from '../../src/front/console/messages.js';
 import { Timeline } from '../../src/front/console/timeline.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
@@ -138,6 +139,19 @@ test('znodes are listed by their parents, and their paths are UTF-8', async () =
   assert.equal((await list('/')).at(-1), { key, prefix: `${key}/`, count: 250, bytes: 1 });
   assert.is((await list(`${key}/`)).length, 250);
   assert.is(await stage.ask('value', { space: 'znodes', key, revision: 0 }), 'd');
+});
+
+test('a followed answer with very long keys is an error, and does not end the server', async () => {
+  const streams = new EventStreams(nodeClock, (error) => error as Failure);
+  const answer = () => new Array(200).fill('\0'.repeat(1024 * 1024));
+  const event = await new Promise<string>((resolve) => {
+    const write = (text: string) => text.startsWith('data:') && resolve(text);
+    const response = { req: { socket: { once: () => {} } }, write, end: () => {} };
+    const access = { isAdmitted: () => true, contextFor: () => ({}) };
+    streams.add({ response, followed: [[{ answer }]], ...access } as unknown as Reader);
+  });
+  streams.stop();
+  assert.match(event, 'TOO_LARGE');
 });
 
 test('the timeline is limited, counts a flood, and notes the disks of others', () => {

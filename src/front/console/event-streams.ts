@@ -11,6 +11,7 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Args } from './args.js';
 import type { Context, Question } from './context.js';
 import type { Failure } from './messages.js';
+import { jsonText } from './responses.js';
 import { Slices } from './slices.js';
 
 /** Most open streams. */
@@ -124,26 +125,26 @@ export class EventStreams {
     const begunAt = this.#clock.monotonicMillis();
     if (following.isBusy || begunAt < following.restsUntil || !this.#isReady(reader)) return;
     following.isBusy = true;
-    let update: object;
+    let update: string;
     try {
       const context = reader.contextFor(question);
       const stamp = question.stamp?.(context);
       if (stamp !== undefined && stamp === following.stamp) return;
       const answer = question.answer(args, context);
       this.#workMillis += this.#clock.monotonicMillis() - begunAt;
-      update = { at, value: await answer };
+      update = jsonText({ at, value: await answer });
       // The access may have ended during the wait.
       reader.contextFor(question);
       following.stamp = stamp;
       const now = this.#clock.monotonicMillis();
       following.restsUntil = now + Math.min((now - begunAt) * (question.restFactor ?? 0), 10_000);
     } catch (error) {
-      update = { at, error: this.#failureOf(error) };
+      update = JSON.stringify({ at, error: this.#failureOf(error) });
       following.stamp = undefined;
     } finally {
       following.isBusy = false;
     }
-    const event = `data: ${JSON.stringify(update)}\n\n`;
+    const event = `data: ${update}\n\n`;
     if (event !== following.sent && this.#readers.has(reader)) reader.response.write(event);
     following.sent = event;
   }

@@ -30,7 +30,7 @@ export interface Browsable {
   key(context: Context, key: string): KeyView;
   /** Null: it does not exist, or not any more. */
   value(context: Context, key: string, revision: number): Uint8Array | null;
-  /** Visits the keys from a place on, until `take` returns false. */
+  /** Visits the keys from a place on, until `take` returns false. A hidden key is empty. */
   walk(
     context: Context,
     from: string,
@@ -152,8 +152,10 @@ async function search(space: Browsable, context: Context, text: string, from: st
     const start: string = next;
     next = null;
     space.walk(context, start, (place, key, value) => {
-      scanned += 1;
-      const hit = hitOf(key, value, wanted);
+      // A hit or a count would let a visitor find the path of a hidden znode.
+      const isHidden = key === '';
+      if (!isHidden) scanned += 1;
+      const hit = isHidden ? null : hitOf(key, value, wanted);
       if (hit !== null) rows.push(hit);
       if (slices.did(value.length) || rows.length === rowsMax) next = `${place}\0`;
       return next === null;

@@ -56,9 +56,23 @@ export function respond(response: ServerResponse, status: number, more: Outgoing
   });
 }
 
+/** Most characters in the texts of one answer. The largest value fits, together with its key. */
+const answerCharsMax = 8 * 1024 * 1024;
+
+/** An answer as JSON. A list of long keys could exceed the longest string that V8 can make.
+ * @throws QuorateError TOO_LARGE */
+export function jsonText(answer: unknown): string {
+  let chars = 0;
+  return JSON.stringify(answer, (_, value: unknown) => {
+    if (typeof value === 'string') chars += value.length;
+    if (chars <= answerCharsMax) return value;
+    throw new QuorateError('TOO_LARGE', 'these keys are too long to show: use the command line');
+  });
+}
+
 /** Sends a whole response. */
 export function sendJson(response: ServerResponse, value: unknown, status = 200): void {
-  const body = JSON.stringify(value);
+  const body = jsonText(value);
   const length = Buffer.byteLength(body);
   respond(response, status, { 'content-type': 'application/json', 'content-length': length });
   response.end(body);
