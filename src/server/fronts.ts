@@ -17,7 +17,7 @@ import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
 import { apisOf, hostNamesOf } from './http-settings.js';
-import { createZooKeeperFront, type readSaslUsers } from './zookeeper-settings.js';
+import { adminServerOf, createZooKeeperFront, type readSaslUsers } from './zookeeper-settings.js';
 
 export interface FrontsDeps extends BackupSource {
   readonly meters: Meters;
@@ -54,12 +54,11 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const native = new NativeFront({ recordBytesMax }, { ...shared, isRoot, consoleLink });
   const http = new HttpFront({ ...shared, usages });
   const zooKeeper = createZooKeeperFront(config, { ...shared, sockets, saslUsers });
-  const adminServer = { services: {}, jsonPaths: {}, isStrict: false, pages: zooKeeper.pages };
   const grpc: GrpcFront = new GrpcFront({
     ...shared,
     requestBytesMax: config.maxRequestBytes,
     logins: nodeLogins(config, shared),
-    apis: (backend) => [...apisOf(config, backend), adminServer],
+    apis: (backend) => [...apisOf(config, backend), adminServerOf(config, zooKeeper, backend)],
     pages: (request, response, client) =>
       http.answers(request, response) || page.answers(request, response, client),
   });

@@ -8,8 +8,10 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { QuorateError } from '../base/errors.js';
+import type { Api, Backend } from '../front/grpc/api.js';
 import { ZooKeeperFront } from '../front/zookeeper/zookeeper-front.js';
 import type { ZooKeeperDeps } from '../front/zookeeper/zookeeper-ports.js';
+import type { ClientPath } from '../grpc/methods.js';
 import { portOf } from '../wire/bytes/addresses.js';
 import type { ServerConfig } from './config.js';
 import { openFiles } from './process/open-files.js';
@@ -50,6 +52,25 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
       return { 'host.name': hostname(), ...system };
     },
   });
+}
+
+/** The pages of the AdminServer. HTTP is also served to clients that must log in first, but these
+ * pages have no login. So they follow the rules of the four-letter words (zookeeper-access.ts). */
+export function adminServerOf(
+  config: Pick<ServerConfig, 'zookeeperOpen' | 'tls' | 'trustedCaFile' | 'secret'>,
+  { pages }: Pick<ZooKeeperFront, 'pages'>,
+  { replica }: Pick<Backend, 'replica'>,
+): Api {
+  // With authorities, a client of HTTP has already shown its certificate.
+  const servesAll = config.zookeeperOpen || config.tls || config.trustedCaFile !== null;
+  const isClosed = () => config.secret !== null || replica.auth?.state.tokenKey != null;
+  const error = "only clients on the server's machine are served: see zookeeper-open";
+  const guarded = Object.entries(pages).map(([path, page]) => {
+    const answer = (_: unknown, { isOnThisHost }: ClientPath) =>
+      servesAll || isOnThisHost || !isClosed() ? page() : { status: 403, body: { error } };
+    return [path, answer] as const;
+  });
+  return { services: {}, jsonPaths: {}, isStrict: false, pages: Object.fromEntries(guarded) };
 }
 
 function processFigures(): Readonly<Record<string, number>> {

@@ -12,7 +12,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
-import { usersOf } from '../../src/server/zookeeper-settings.js';
+import { adminServerOf, usersOf } from '../../src/server/zookeeper-settings.js';
 import { protocolOf } from '../../src/transport/clients/new-connection.js';
 import { javaName, zooKeeperFault } from '../../src/transport/clients/zookeeper-access.js';
 import { portOf } from '../../src/wire/bytes/addresses.js';
@@ -162,6 +162,22 @@ test('a server that is not open asks other machines for the proof that it can ch
     ['here plain tls', 'here tls', 'here', 'here'],
   );
   assert.equal([served(trusting, false), served(trusting, true)], ['tls', 'tls']);
+});
+
+test('with users, the AdminServer serves other machines only if they need no login', () => {
+  const front = { pages: { '/commands/cons': () => ({ status: 200, body: {} }) } };
+  const status = (settings: object, tokenKey: object | null, isOnThisHost = false) => {
+    const config = { zookeeperOpen: false, tls: false, trustedCaFile: null, secret: null };
+    const backend = { replica: { auth: { state: { tokenKey } } } } as never;
+    const { pages } = adminServerOf({ ...config, ...settings }, front, backend);
+    const client = { isOnThisHost, usesTls: true };
+    return pages?.['/commands/cons']?.(new URLSearchParams(), client).status;
+  };
+  assert.equal([status({}, {}), status({ secret: 's' }, null)], [403, 403]);
+  assert.equal([status({}, null), status({}, {}, true)], [200, 200]);
+  for (const settings of [{ zookeeperOpen: true }, { tls: true }, { trustedCaFile: 'ca' }]) {
+    assert.is(status(settings, {}), 200);
+  }
 });
 
 test('the first bytes show the protocol, for old and new clients', () => {
