@@ -245,6 +245,7 @@ export class ConsoleFront implements Front {
   async #ask(visit: Visit, name: string): Promise<unknown> {
     const question = questionOf(name);
     const args = new Args(await jsonOf(visit.request, questionBytesMax));
+    if (!question.isAboutServers) await visit.visitor.untilCaughtUp();
     const answer = await question.answer(args, this.#contextFor(visit, question.isAboutServers));
     // The access may have ended during the wait.
     this.#contextFor(visit, question.isAboutServers);
@@ -280,6 +281,7 @@ export class ConsoleFront implements Front {
     }
     if (!Object.hasOwn(actions, name)) throw notFound();
     const args = new Args(await jsonOf(request, actionBytesMax));
+    await visitor.untilCaughtUp();
     this.#contextFor(visit);
     // A change of members or a backup may take longer than a connection may be silent.
     request.socket.setTimeout(0);

@@ -68,6 +68,11 @@ export class Visitor {
     return this.#hasTicket || this.#door.gate.local.hasCaughtUp;
   }
 
+  /** Resolves when the visitor may see data, or when no leader has answered in time. */
+  async untilCaughtUp(): Promise<void> {
+    if (!this.maySeeData) await new Promise((done) => this.#door.gate.local.catchUp(done));
+  }
+
   get #hasTicket(): boolean {
     return this.#ticket !== '' && this.#door.sessions.find(this.#ticket) === true;
   }
