@@ -16,6 +16,9 @@ import { World } from './world.js';
 const servers = 3;
 const seconds = 30;
 
+/** A mutant gets all worlds of the soak: which of them finds it changes with the code. */
+const worlds = sample(process.env['MUTANT'] === undefined ? 4 : 30, 30);
+
 /** The faults of the worlds, in turn. */
 const mixes: readonly (readonly FaultClass[])[] = [
   ['crash', 'restart', 'leadercut', 'break'],
@@ -45,7 +48,7 @@ function play(seed: number): World {
 
 test('clients of etcd get what they are promised, while servers fail', async () => {
   const marks = new Marks();
-  for (let seed = 1; seed <= sample(4, 60); seed++) {
+  for (let seed = 1; seed <= worlds; seed++) {
     const world = await inMacroTask(() => play(seed)).catch((error: Error) => {
       throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
     });
