@@ -158,7 +158,8 @@ export class EtcdWatchWork {
     else if (id === allWatches) for (const each of this.#byId.values()) this.#told(each, response);
     else if (watch === undefined) {
       demand(this.#cancelled.has(id), () => `a response for watch ${id}, which does not exist`);
-      if (response.canceled) this.#cancelled.delete(id);
+      // A compaction may end the watch first. As in etcd, the cancel is still confirmed.
+      if (response.canceled && response.compact_revision === 0) this.#cancelled.delete(id);
     } else if (response.canceled) {
       watch.checker?.compacted(response.compact_revision);
       this.#client.world.marks.hit('etcd watch overtaken by a compaction');

@@ -84,9 +84,14 @@ export class WatchChecker {
   #changesOf(revision: number): readonly ModelChange[] {
     const { changes } = this.#store;
     const found: ModelChange[] = [];
-    for (let at = this.#at; changes[at]?.revision === revision; at++) {
+    // If a transaction changes a key twice, both events have the value before the transaction.
+    const before = new Map<string, ModelChange['before']>();
+    let at = this.#at;
+    while (changes[at - 1]?.revision === revision) at -= 1;
+    for (; changes[at]?.revision === revision; at++) {
       const change = changes[at] as ModelChange;
-      if (this.#concerns(change)) found.push(change);
+      if (!before.has(change.key)) before.set(change.key, change.before);
+      if (this.#concerns(change)) found.push({ ...change, before: before.get(change.key) ?? null });
     }
     return found;
   }
