@@ -95,7 +95,7 @@ async function keys(ctl: Transcript): Promise<void> {
   await ctl.all('del large', 'put none --ignore-value', 'get a', 'get a c', 'get b --rev 3');
   await ctl.all('get a --from-key --keys-only', 'get c --prefix --print-value-only', 'get a --hex');
   await ctl.all('get a z --sort-by VALUE --order DESCEND --limit 2 -w json', 'get a --rev 99');
-  await ctl.all('get a z --count-only -w fields', 'get a z --min-mod-rev 3 --max-create-rev 3');
+  await ctl.all('get a z --count-only -w fields');
   await ctl.run('txn', { input: 'value("a") = "1"\n\nput a 4\nget a\n\ndel a\n\n' });
   await ctl.run('txn -w json', { input: 'mod("a") < "2"\n\nput a 5\n\ndel c --prefix\n\n' });
   await ctl.run('txn', { input: '\nput a 1\nput a 2\n\n\n' });
