@@ -144,7 +144,8 @@ async function members(ctl: Transcript): Promise<void> {
   const view = (text: string): string => /^(?:Member|Error).*/m.exec(text)?.[0] ?? text;
   const add = 'member add new --learner --peer-urls http://127.0.0.1:1';
   const id = idIn(await ctl.run(add, { view }));
-  await ctl.run(add, { view });
+  // Within the same second, etcd makes the same id again, and reports that instead of the URL.
+  await ctl.run(add, { view: (text) => /already exist/.exec(text)?.[0] ?? text });
   await ctl.all(`member update ${id} --peer-urls http://127.0.0.1:2`, `member promote ${id}`);
   await ctl.cluster.level();
   // Without the last column: etcd 3.5 forgets in an update that a member is a learner.
