@@ -3,6 +3,7 @@
  */
 
 // time limit: 180 s
+// runs alone: beside other files, a sync on these loop devices takes seconds, and servers time out
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
