@@ -154,7 +154,7 @@ const table = [
       ...front,
       'grpc/',
       'front/grpc/(?:api|guarded-calls|lock-turn)\\.ts',
-      'machine/commands/byte-order\\.ts',
+      'machine/commands/byte-(?:order|text)\\.ts',
     ],
   })),
   // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0081.
