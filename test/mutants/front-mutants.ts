@@ -12,6 +12,15 @@ const etcdTest = 'etcd/etcd-front.test.ts';
 /** Rules of these front ends, each broken. */
 export const frontMutants: readonly Mutant[] = [
   {
+    name: 'transaction-scans-without-limit',
+    traps: [],
+    file: 'src/machine/keys/key-transaction.ts',
+    from: 'if (tooMuch !== null) return tooMuch;',
+    to: '',
+    killer: { file: 'machine/key-work.test.ts', test: 'one more' },
+    why: 'one request blocks all servers for minutes',
+  },
+  {
     name: 'gathered-puts-overtaken',
     traps: [],
     file: 'src/front/base/gathered-puts.ts',

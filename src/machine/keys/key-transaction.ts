@@ -39,6 +39,7 @@ import { SpanSet, spanOf } from './key-span.js';
 import { keyOpFault } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
 import { answerBytesOf, type KeyVersion, keyValueOf, keyValuesOf } from './key-version.js';
+import { workFault } from './key-work.js';
 import { storedValue } from './value-blocks.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
@@ -160,6 +161,8 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     const op = numbered(asked, this.#keys.revision + 1);
     const malformed = keyOpFault(op);
     if (malformed !== null) return malformed;
+    const tooMuch = op.op === 'txn' ? workFault(this.#keys, op) : null;
+    if (tooMuch !== null) return tooMuch;
     const step = this.#choose(op);
     this.#answerBytesLeft = keyAnswerBytesMax;
     this.#meta = meta;

@@ -1,0 +1,47 @@
+/**
+ * The limit of the keys that one transaction may scan.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { TxnOp } from '../../src/machine/commands/key-commands.js';
+import { Bench, outcome } from './fixtures.js';
+import { compare, put, range, remove, txn } from './key-ops.js';
+
+const times = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
+const all = compare('k..l', 'mod', '>', 0);
+
+/** A store with 10,000 keys, all from revision 2. */
+function store(): Bench {
+  const bench = new Bench();
+  const puts = Array.from({ length: 10_000 }, (_, n) => put(`k${n}`, ''));
+  bench.apply({ ...txn([], puts), tag: null });
+  return bench;
+}
+
+const refused = 'TOO_MANY_OPS';
+const cases: readonly (readonly [string, TxnOp, string])[] = [
+  ['comparisons up to the limit', txn(times(100, all), []), 'txn'],
+  ['one more', txn(times(101, all), [put('a', '')]), refused],
+  ['nested ones', txn([], times(101, txn([all], []))), refused],
+  ['sorted ranges', txn([], times(101, range('k..l', { sortBy: 'mod', limit: 1 }))), refused],
+  ['filtered ranges', txn([], [], times(101, range('k..l', { minModRevision: 9 }))), refused],
+  ['ranges that end at their limit', txn([], times(1000, range('k..l', { limit: 1 }))), 'txn'],
+];
+
+for (const [name, op, expected] of cases) {
+  test(`${name}: ${expected}`, () => {
+    const bench = store();
+    assert.is(outcome(bench.apply({ ...op, tag: null })), expected);
+    assert.is(bench.machine.revision, 2);
+  });
+}
+
+test('a range in the past counts the keys that were deleted since', () => {
+  const bench = store();
+  bench.apply({ ...remove('k..l'), tag: null });
+  const old = txn([], times(101, range('k..l', { revision: 2, limit: 1 })));
+  assert.is(outcome(bench.apply({ ...old, tag: null })), refused);
+});
+
+test.run();
