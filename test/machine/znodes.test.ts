@@ -333,4 +333,18 @@ test('a sequence that has overflowed is written as Java does', () => {
   assert.equal(suffixes, ['0000000007', '2147483647', '-2147483648', '-000000005']);
 });
 
+test('one command may set only so many quotas that it scans a million nodes', () => {
+  const tree = new Tree();
+  const nodes = Array.from({ length: 10_000 }, (_, n) => create(`/a/${n}`));
+  const stats = '/zookeeper/quota/a/zookeeper_stats';
+  const setting = (count: number): ZnodeRequest => {
+    const ops = Array.from({ length: count }, () => [create(stats), remove(stats)]).flat();
+    return { op: 'multi', ops };
+  };
+  const ops = [create('/a'), create('/zookeeper/quota/a'), ...nodes];
+  assert.is(tree.write({ op: 'multi', ops }), zkError.none);
+  assert.is(tree.write(setting(101)), zkError.quotaExceeded);
+  assert.is(tree.write(setting(100)), zkError.none);
+});
+
 test.run();

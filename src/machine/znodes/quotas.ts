@@ -39,11 +39,24 @@ export function countUsage(tree: ZnodeTree, path: string, { count, bytes }: Grow
   store(tree, stats, { count: before.count + count, bytes: before.bytes + bytes });
 }
 
+/** If a node with this path holds the usage of a quota: how many nodes `beginUsage` reads. */
+export function measuredNodes(tree: ZnodeTree, path: string): number {
+  const top = isForUsage(path) ? topOf(tree, path) : undefined;
+  return top === undefined ? 0 : tree.countDescendants(top);
+}
+
+function isForUsage(path: string): boolean {
+  return path.endsWith(statsName) && path.startsWith(`${quotaPath}/`);
+}
+
+function topOf(tree: ZnodeTree, statsPath: string): Znode | undefined {
+  return tree.find(statsPath.slice(quotaPath.length, -statsName.length));
+}
+
 /** If this new node is for the usage of a quota, measures the subtree and stores the result. */
 export function beginUsage(tree: ZnodeTree, stats: Znode): void {
-  const { path } = stats;
-  if (!path.endsWith(statsName) || !path.startsWith(`${quotaPath}/`)) return;
-  const top = tree.find(path.slice(quotaPath.length, -statsName.length));
+  if (!isForUsage(stats.path)) return;
+  const top = topOf(tree, stats.path);
   const usage = { count: 0, bytes: 0 };
   const add = ({ dataBytes }: Znode): void => {
     usage.count += 1;

@@ -20,7 +20,7 @@ import {
   zkError,
 } from '../commands/znode-commands.js';
 import { allows, permission, storedAcl } from './acl.js';
-import { beginUsage, countUsage, exceedsQuota } from './quotas.js';
+import { beginUsage, countUsage, exceedsQuota, measuredNodes } from './quotas.js';
 import { fixedPaths, isValidPath, parentOf, sequenceSuffix } from './znode-path.js';
 import { Znode, type ZnodeTree } from './znode-tree.js';
 
@@ -46,6 +46,8 @@ export interface WriteContext {
   readonly timeMillis: number;
   readonly isFull: boolean;
   readonly session: { readonly id: LeaseId; readonly identities: readonly Identity[] };
+  /** How many more nodes the whole command may scan for new quotas. */
+  readonly scans: { left: number };
   /** Operations add their events here. */
   readonly events: ZnodeEvent[];
 }
@@ -98,6 +100,9 @@ function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
   if (found.owner !== 0) return zkError.noChildrenForEphemerals;
   const growth = { count: 1, bytes: data?.length ?? 0 };
   if (exceedsQuota(tree, path, growth)) return zkError.quotaExceeded;
+  const measured = measuredNodes(tree, path);
+  if (measured > context.scans.left) return zkError.quotaExceeded;
+  context.scans.left -= measured;
 
   const parent = tree.own(found);
   parent.children += 1;

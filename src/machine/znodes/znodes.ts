@@ -10,7 +10,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
+import { leasesMax, leaseTtlMillisMin, scannedMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
@@ -129,11 +129,12 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
   }
 
   apply(meta: ApplyMeta, { writes, isFull }: WriteZnodes): Reply {
+    const limits = { isFull, scans: { left: scannedMax(this.#tree.size) } };
     for (const write of writes) {
       const { request } = write;
       if (request.op === 'connect') this.#connect(meta, write, request);
       else if (request.op === 'setConfig') this.#setConfig(meta, request);
-      else this.#write(meta, write, isFull);
+      else this.#write(meta, write, limits);
     }
     return { kind: 'znodesWritten', zxid: this.#zxid, index: meta.index, term: meta.term };
   }
@@ -223,7 +224,11 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     return isFull ? zkError.quotaExceeded : zkError.none;
   }
 
-  #write({ timeMillis }: ApplyMeta, write: ZnodeWrite, isFull: boolean): void {
+  #write(
+    { timeMillis }: ApplyMeta,
+    write: ZnodeWrite,
+    { isFull, scans }: Pick<WriteContext, 'isFull' | 'scans'>,
+  ): void {
     const { request } = write;
     const session = this.sessions.get(write.session);
     if (session === undefined) return this.listener?.written(write, zkError.sessionExpired, none);
@@ -242,7 +247,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
       else this.#identify(session, identities);
     } else if (request.op !== 'sync') {
       const zxid = this.#zxid + 1;
-      const context = { tree: this.#tree, zxid, timeMillis, isFull, session, events: [] };
+      const context = { tree: this.#tree, zxid, timeMillis, isFull, scans, session, events: [] };
       if (request.op === 'multi') error = applyAll(context, request.ops, nodes);
       else error = applyOne(context, request as ZnodeOp, nodes);
       if (error === zkError.none) this.#commit(context);
