@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
-import { type Credentials, Gate } from '../../src/front/base/gate.js';
+import { type Credentials, Gate, Pass } from '../../src/front/base/gate.js';
 import { LocalState } from '../../src/front/base/local-state.js';
 import { ServerSession } from '../../src/front/base/server-session.js';
 import { guarded } from '../../src/front/grpc/guarded-calls.js';
@@ -84,9 +84,13 @@ class Cluster {
 /** Who is admitted as root, or the error. */
 function admitted(gate: Gate, token?: string, client: Credentials['client'] = {}): string {
   let result = 'no answer';
-  gate.admit({ token, client }, 'root', (outcome) => {
-    result = outcome.ok ? `as "${outcome.value.name}"` : outcome.error.code;
-  });
+  const pass = new Pass(gate, { token, client });
+  const root = (): 'root' => 'root';
+  const decide = (error: { readonly code: string } | null): void => {
+    result = (error ?? pass.denial(root))?.code ?? `as "${pass.caller.name}"`;
+  };
+  if (pass.mayBegin(root)) decide(null);
+  else gate.local.catchUp(decide);
   return result;
 }
 

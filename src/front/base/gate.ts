@@ -9,7 +9,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { anonymous, type Caller, type Need } from '../../machine/commands/auth-commands.js';
-import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { ReplicaApi } from '../../replica/api.js';
 import type { LocalState } from './local-state.js';
 import { type LoginOptions, Logins, type LoginsDeps } from './logins.js';
 import type { ServerSession } from './server-session.js';
@@ -55,20 +55,6 @@ export class Gate {
     this.logins = new Logins(deps, options);
     this.#session = deps.session;
     this.#anonymous = deps.session.forCaller(anonymous);
-  }
-
-  /**
-   * Finds out who makes a request, and whether they may. Answers with the caller, whose name is
-   * empty while authentication is off, or with UNAUTHENTICATED, LOGIN_EXPIRED, PERMISSION_DENIED or
-   * the error of a read. Use it before each answer that shows data, such as
-   * `gate.admit({ client, token: headers.authorization }, [toRead(range)], answer)`.
-   */
-  admit(credentials: Credentials, need: Need, answer: (outcome: Outcome<Caller>) => void): void {
-    const pass = new Pass(this, credentials);
-    pass.admit(
-      () => need,
-      (error) => answer(error === null ? { ok: true, value: pass.caller } : { ok: false, error }),
-    );
   }
 
   /** The session for the writes of a caller. Do not keep it. */
@@ -130,12 +116,5 @@ export class Pass {
     // Authentication is off here, but the client may know better.
     const token = this.#ofToken === null ? this.#token : undefined;
     return token === undefined || !gate.logins.isAhead(token);
-  }
-
-  /** Checks the request, perhaps within this call. It is denied only by the newest state of the
-   * cluster, because this server may not have applied a login or a permission yet. */
-  admit(need: (caller: Caller) => Need, answer: (error: ErrorInfo | null) => void): void {
-    if (this.mayBegin(need)) answer(null);
-    else this.#gate.local.catchUp((error) => answer(error ?? this.denial(need)));
   }
 }
