@@ -1,6 +1,6 @@
 /**
- * Refuses a transaction that would scan too many keys, before it begins. Every server executes it in
- * one step, and again when it replays its log.
+ * Refuses a transaction that would scan too many keys, before it begins. Every server executes it
+ * in one step, and again when it replays its log.
  *
  * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
  */
