@@ -44,4 +44,19 @@ test('a range in the past counts the keys that were deleted since', () => {
   assert.is(outcome(bench.apply({ ...old, tag: null })), refused);
 });
 
+test('a read of one key in the past counts its later versions', () => {
+  const bench = store();
+  for (let n = 0; n < 1000; n++) bench.apply({ ...put('k1', ''), tag: null });
+  const reads = (count: number, key: string): string =>
+    outcome(bench.apply({ ...txn([], times(count, range(key, { revision: 2 }))), tag: null }));
+  assert.equal([reads(1000, 'k1'), reads(1001, 'k1'), reads(1001, 'k2')], ['txn', refused, 'txn']);
+});
+
+test('a range counts the keys that its transaction has written', () => {
+  const puts = Array.from({ length: 1000 }, (_, n) => put(`n${n}`, ''));
+  const ranges = txn([], times(1001, range('n..o', { sortBy: 'mod', limit: 1 })));
+  const op = txn([], [txn([], puts), ranges]);
+  assert.is(outcome(new Bench().apply({ ...op, tag: null })), refused);
+});
+
 test.run();

@@ -7,6 +7,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { scannedMax } from '../../base/limits.js';
+import { byteText } from '../commands/byte-text.js';
 import type { KeyRange, RangeOp, TxnOp } from '../commands/key-commands.js';
 import { spanOf } from './key-span.js';
 import type { KeyValues } from './key-values.js';
@@ -14,26 +15,35 @@ import type { KeyValues } from './key-values.js';
 /** Returns why a transaction is too much work, or null. Both of its branches count. */
 export function workFault(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
   const most = scannedMax(keys.tree.live);
-  if (scannedBy(keys, txn) <= most) return null;
+  const work = { left: most, writes: 0 };
+  subtract(keys, txn, work);
+  if (work.left >= 0) return null;
   const message = `the ranges of this transaction cover more than ${most} keys: split it`;
   return { code: 'TOO_MANY_OPS', message };
 }
 
-function scannedBy(keys: KeyValues, { compares, success, failure }: TxnOp): number {
-  let count = 0;
-  for (const compare of compares) count += keysIn(keys, compare);
+/** The keys and versions that may still be read, and the keys that earlier operations write. */
+interface Work {
+  left: number;
+  writes: number;
+}
+
+function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: Work): void {
+  for (const compare of compares) work.left -= keysIn(keys, compare);
   for (const op of [...success, ...failure]) {
-    if (op.op === 'txn') count += scannedBy(keys, op);
-    else if (op.op === 'range' && scansAll(op)) count += keysIn(keys, op) + changesSince(keys, op);
+    if (op.op === 'txn') subtract(keys, op, work);
+    else if (op.op === 'put' || op.op === 'add') work.writes += 1;
+    else if (op.op !== 'range' || work.left < 0) continue;
+    else if (op.end === null) work.left -= versionsSince(keys, op);
+    else if (scansAll(op)) work.left -= keysIn(keys, op) + changesSince(keys, op) + work.writes;
   }
-  return count;
 }
 
 /** Other ranges end when their answer is full, and the size of all answers is limited. */
 function scansAll(op: RangeOp): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = op;
   const isFiltered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0;
-  return op.end !== null && (op.sortBy !== 'key' || op.revision !== 0 || isFiltered);
+  return op.sortBy !== 'key' || op.revision !== 0 || isFiltered;
 }
 
 function keysIn({ tree }: KeyValues, range: KeyRange): number {
@@ -42,8 +52,21 @@ function keysIn({ tree }: KeyValues, range: KeyRange): number {
   return tree.count(from, end);
 }
 
-/** A range in the past also reads the keys that were deleted since. */
-function changesSince({ history, compactedRevision }: KeyValues, { revision }: RangeOp): number {
-  const isKept = revision !== 0 && revision >= compactedRevision;
-  return isKept ? history.length - history.placeOf(revision + 1) : 0;
+/** A range in the past also reads the keys that were deleted since, and all later versions. */
+function changesSince(keys: KeyValues, op: RangeOp): number {
+  const { history } = keys;
+  return readsHistory(keys, op) ? history.length - history.placeOf(op.revision + 1) : 0;
+}
+
+/** A read of one key in the past passes all its later versions. */
+function versionsSince(keys: KeyValues, op: RangeOp): number {
+  if (!readsHistory(keys, op)) return 0;
+  let count = 0;
+  let at = keys.tree.find(byteText(op.key)) ?? null;
+  for (; at !== null && at.modRevision > op.revision; at = at.previous) count += 1;
+  return count;
+}
+
+function readsHistory({ compactedRevision }: KeyValues, { revision }: RangeOp): boolean {
+  return revision !== 0 && revision >= compactedRevision;
 }
