@@ -5,8 +5,8 @@
 
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../src/base/errors.js';
-import type { ByteText } from '../../src/machine/commands/byte-text.js';
 import type { KeyOp, KeyResult } from '../../src/machine/commands/key-commands.js';
+import type { Attached } from '../../src/machine/keys/key-leases.js';
 import { keyRows } from '../../src/machine/keys/key-rows.js';
 import { KeyTransactions, type TransactionParts } from '../../src/machine/keys/key-transaction.js';
 import { KeyValues } from '../../src/machine/keys/key-values.js';
@@ -25,7 +25,7 @@ const meta = { index: 1, term: 1, timeMillis: 0 };
 
 /** Leases that keep which keys they have. */
 class Leases {
-  readonly keysOf = new Map<number, Set<ByteText>>([1, 2].map((id) => [id, new Set()]));
+  readonly keysOf = new Map<number, Set<Attached>>([1, 2].map((id) => [id, new Set()]));
 
   exists(lease: number): boolean {
     return this.keysOf.has(lease);
@@ -33,13 +33,13 @@ class Leases {
 
   dropUnused(): void {}
 
-  attach(lease: number, key: ByteText): void {
+  attach(lease: number, key: Attached): void {
     const keys = this.keysOf.get(lease);
     assert.ok(keys !== undefined && !keys.has(key), `attached to ${lease}, which has it not`);
     keys.add(key);
   }
 
-  detach(lease: number, key: ByteText): void {
+  detach(lease: number, key: Attached): void {
     assert.ok(this.keysOf.get(lease)?.delete(key), `detached from ${lease}, which had it`);
   }
 }

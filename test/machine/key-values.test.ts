@@ -52,7 +52,8 @@ function checkLeases(store: Store, model: KeyModel, seed: string): void {
   for (const [lease, keys] of store.leases.keysOf) {
     const attached = (model.states[model.revision] ?? []).filter((pair) => pair.lease === lease);
     const expected = attached.map(({ key }) => key);
-    assert.equal([...keys].sort(), expected, `${seed}: keys of lease ${lease}`);
+    const names = [...keys].map(({ key }) => key);
+    assert.equal(names.sort(), expected, `${seed}: keys of lease ${lease}`);
   }
 }
 
@@ -110,7 +111,8 @@ test('keys of a lease go in one revision, by rising key', () => {
     gone.map(({ key }) => key),
     ['a', 'c'],
   );
-  assert.equal([...(store.leases.keysOf.get(1) ?? [])], ['b']);
+  const left = [...(store.leases.keysOf.get(1) ?? [])].map(({ key }) => key);
+  assert.equal(left, ['b']);
   assert.is(store.keys.deleteKeys(['x']), 0);
   assert.is(store.keys.revision, 5);
 });

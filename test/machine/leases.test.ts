@@ -17,10 +17,15 @@ import { LeaseModel } from '../sim/lease-model.js';
 import { outcome } from './fixtures.js';
 import { rowsHash } from './state-hash.js';
 
+interface Version {
+  readonly key: ByteText;
+  readonly lease: LeaseId;
+}
+
 /** Leases, and a store that knows of each key nothing but its lease. */
 class Stage {
   leases: Leases = this.#newLeases();
-  readonly leaseOf = new Map<ByteText, LeaseId>();
+  readonly leaseOf = new Map<ByteText, Version>();
   /** What went, revision by revision. */
   readonly gone: ByteText[][] = [];
   revision = 1;
@@ -55,15 +60,17 @@ class Stage {
 
   put(key: ByteText, lease: LeaseId): void {
     const before = this.leaseOf.get(key);
-    if (before !== undefined) this.leases.detach(before, key);
-    this.leases.attach(lease, key);
-    this.leaseOf.set(key, lease);
+    if (before !== undefined) this.leases.detach(before.lease, before);
+    const version = { key, lease };
+    this.leases.attach(lease, version);
+    this.leaseOf.set(key, version);
   }
 
   deleteKeys(keys: Iterable<ByteText>): number {
     const gone = [...keys].toSorted();
     for (const key of gone) {
-      this.leases.detach(this.leaseOf.get(key) as number, key);
+      const version = this.leaseOf.get(key) as Version;
+      this.leases.detach(version.lease, version);
       this.leaseOf.delete(key);
     }
     this.gone.push(gone);
@@ -79,7 +86,7 @@ class Stage {
   restore(): void {
     const leases = this.#newLeases();
     for (const row of this.leases.freeze().rows) leases.restore(row as LeaseRow);
-    for (const [key, lease] of this.leaseOf) leases.attach(lease, key);
+    for (const version of this.leaseOf.values()) leases.attach(version.lease, version);
     this.leases = leases;
   }
 
@@ -271,7 +278,7 @@ test('random courses go as the model says, through snapshots too', () => {
     const model = new LeaseModel();
     let leaseMillis = 0;
     const modelKeys = (lease: LeaseId): number =>
-      [...stage.leaseOf.values()].filter((one) => one === lease).length;
+      [...stage.leaseOf.values()].filter((one) => one.lease === lease).length;
     for (let step = 0; step < 400; step++) {
       const any = (): LeaseId => ofEtcd[rng.below(20)] ?? 95 + rng.below(40);
       leaseMillis += rng.below(1500);

@@ -86,4 +86,13 @@ test('ranges that begin one behind the other make no deep tree', () => {
   assert.equal(found(index, keyOf(7)), []);
 });
 
+test('keys that V8 does not hash are found like others', () => {
+  const index = new WatchIndex<Named>();
+  const keyOf = (name: number): string => `${'k'.repeat(20_000)}${name}`;
+  for (const name of [1, 2, 10]) index.add({ from: keyOf(name), end: null, name });
+  assert.equal([found(index, keyOf(1)), found(index, `${keyOf(1)}\0`)], [[1], []]);
+  for (const who of index.all()) index.remove(who);
+  assert.equal([index.size, found(index, keyOf(1))], [0, []]);
+});
+
 test.run();

@@ -7,6 +7,9 @@
 /** Bytes as a string, one character each. */
 export type ByteText = string;
 
+/** V8 hashes a longer string by its length alone, so a `Map` or `Set` of them is a slow list. */
+export const hashedCharsMax = 16_383;
+
 /** Most arguments of one call, well below the limit of any stack. */
 const charsAtOnce = 4096;
 

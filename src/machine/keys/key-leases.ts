@@ -9,14 +9,19 @@
 import type { LeaseId } from '../../base/lease-id.js';
 import type { ByteText } from '../commands/byte-text.js';
 
+/** A version of a key. Leases hold these and not the names: see `hashedCharsMax`. */
+export interface Attached {
+  readonly key: ByteText;
+}
+
 /** The part of the leases that the key-value store uses. */
 export interface LeaseAttachments {
   /** Whether the lease exists, so that keys can be attached. */
   exists(lease: LeaseId): boolean;
-  /** The lease must exist, and the key must not be attached to any. */
-  attach(lease: LeaseId, key: ByteText): void;
-  /** The key must be attached to this lease. */
-  detach(lease: LeaseId, key: ByteText): void;
+  /** The lease must exist, and the version must not be attached to any. */
+  attach(lease: LeaseId, version: Attached): void;
+  /** This version must be attached to this lease. */
+  detach(lease: LeaseId, version: Attached): void;
 }
 
 /** The part of the key-value store that leases use. */

@@ -276,11 +276,12 @@ export class KeyValues implements KeyDeletion, ChangeBook {
 
   #attachAll(): void {
     for (const entries of this.#tree.leaves()) {
-      for (const { lease, key } of entries) {
+      for (const version of entries) {
+        const { lease } = version;
         if (lease === 0) continue;
         if (!this.#leases.exists(lease))
           throw new StateRowError('a key of a lease that is not there');
-        this.#leases.attach(lease, key);
+        this.#leases.attach(lease, version);
       }
     }
   }
@@ -336,11 +337,9 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     this.#liveValueBytes -= old.valueBytes;
   }
 
-  #attach({ key, lease }: KeyVersion, old: KeyVersion | null): void {
-    const oldLease = old?.lease ?? 0;
-    if (lease === oldLease) return;
-    if (oldLease !== 0) this.#leases.detach(oldLease, key);
-    if (lease !== 0) this.#leases.attach(lease, key);
+  #attach(now: KeyVersion, old: KeyVersion | null): void {
+    if (now.lease !== 0) this.#leases.attach(now.lease, now);
+    if (old !== null && old.lease !== 0) this.#leases.detach(old.lease, old);
   }
 
   /** Removes some of the compacted versions. */

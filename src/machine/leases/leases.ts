@@ -22,7 +22,7 @@ import type {
 } from '../commands/lease-commands.js';
 import { refused } from '../commands/refused.js';
 import { Deadlines, type Timed } from '../deadlines.js';
-import type { KeyDeletion, LeaseAttachments } from '../keys/key-leases.js';
+import type { Attached, KeyDeletion, LeaseAttachments } from '../keys/key-leases.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
@@ -37,7 +37,7 @@ export interface LeaseState {
   readonly ttlMillis: number;
   /** Lease time at which it expires; null: it still has its full duration. */
   readonly endMillis: number | null;
-  /** The attached keys, in the order in which they were attached. */
+  /** The attached keys, in no particular order. */
   readonly keys: Iterable<ByteText>;
 }
 
@@ -71,7 +71,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   /** Leases of keys with a time to live that have lost their last key in this command. */
   readonly #unused: LeaseId[] = [];
   /** The attached keys of each lease. Leases without keys are not in it. */
-  readonly #keys = new Map<LeaseId, Set<ByteText>>();
+  readonly #keys = new Map<LeaseId, Set<Attached>>();
   #leaseMillis = 0;
   /** The last id that the machine chose. */
   #lastGiven = 0;
@@ -162,7 +162,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     this.#table.delete(id);
     const keys = this.#keys.get(id);
     // The store detaches each key while it deletes it.
-    const count = keys === undefined ? 0 : this.#parts.store.deleteKeys([...keys]);
+    const count = keys === undefined ? 0 : this.#parts.store.deleteKeys([...namesOf(keys)]);
     assert(!this.#keys.has(id), 'the keys of a lease end with it');
     this.#parts.groups.release(id);
     this.#parts.znodes.release(id);
@@ -189,14 +189,14 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     return this.#table.get(id) !== undefined;
   }
 
-  attach(id: LeaseId, key: ByteText): void {
+  attach(id: LeaseId, key: Attached): void {
     assert(this.exists(id), 'a key hangs on a lease that there is');
     const keys = this.#keys.get(id);
     if (keys === undefined) this.#keys.set(id, new Set([key]));
     else keys.add(key);
   }
 
-  detach(id: LeaseId, key: ByteText): void {
+  detach(id: LeaseId, key: Attached): void {
     const keys = this.#keys.get(id);
     assert(keys?.delete(key) === true, 'only a key that hangs on a lease is taken off it');
     if (keys.size > 0) return;
@@ -209,7 +209,8 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     const lease = this.#table.get(id);
     if (lease === undefined) return null;
     const { ttlMillis, endMillis } = lease;
-    return { ttlMillis, endMillis, keys: this.#keys.get(id) ?? [] };
+    const keys = this.#keys.get(id) ?? [];
+    return { ttlMillis, endMillis, keys: { [Symbol.iterator]: () => namesOf(keys) } };
   }
 
   /** Ids of leases above `after`, ascending, at most `limit`. @param after 0: from the lowest */
@@ -295,6 +296,10 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     this.#lastGiven = id;
     return id;
   }
+}
+
+function* namesOf(versions: Iterable<Attached>): Generator<ByteText> {
+  for (const { key } of versions) yield key;
 }
 
 function* rowsOf(

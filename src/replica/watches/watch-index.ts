@@ -5,7 +5,7 @@
  */
 
 import { Rng } from '../../base/rng.js';
-import type { ByteText } from '../../machine/commands/byte-text.js';
+import { type ByteText, hashedCharsMax } from '../../machine/commands/byte-text.js';
 
 /** The keys of one watch. */
 export interface Watcher {
@@ -27,7 +27,7 @@ export class WatchIndex<Who extends Watcher> {
   /** Adds a watch that is not in the index. */
   add(who: Who): void {
     this.#size += 1;
-    const { from, end } = who;
+    const [{ from }, end] = [who, spanEndOf(who)];
     if (end === null) this.#keys.set(from, withItem(this.#keys.get(from), who));
     else this.#spans.add({ from, end }, who);
   }
@@ -35,7 +35,7 @@ export class WatchIndex<Who extends Watcher> {
   /** Removes a watch that is in the index. */
   remove(who: Who): void {
     this.#size -= 1;
-    const { from, end } = who;
+    const [{ from }, end] = [who, spanEndOf(who)];
     if (end !== null) return this.#spans.remove({ from, end }, who);
     const rest = withoutItem(this.#keys.get(from) as Some<Who>, who);
     if (rest === undefined) this.#keys.delete(from);
@@ -57,6 +57,11 @@ export class WatchIndex<Who extends Watcher> {
     this.#spans.each(take);
     return all;
   }
+}
+
+/** The end of a watch's span in the tree; null: it belongs into the map. */
+function spanEndOf({ from, end }: Watcher): ByteText | null {
+  return end ?? (from.length > hashedCharsMax ? `${from}\0` : null);
 }
 
 /** Greater than every key, because the characters of keys end at U+00FF. */
