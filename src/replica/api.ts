@@ -114,8 +114,8 @@ export interface BackupAsked {
 
 /** Receives the events of a client's watches. */
 export interface WatchListener {
-  /** Whether events can be sent now. If not, `drained` reports when they can again. */
-  mayReport(): boolean;
+  /** Whether events can be sent to a watch now. If not, `drained` reports when they can again. */
+  mayReport(id: number): boolean;
   /** Changes of one revision for a watch. `more`: the next call continues this revision. */
   reported(
     id: number,

@@ -43,6 +43,9 @@ export interface EtcdOptions {
   /** While this many bytes wait for a client's watches, further events stay in the store, not in
    * memory. @default 256 KiB */
   readonly watchBytesMax?: number;
+  /** Most bytes for all watches of the server, and as much again for the events that wait for the
+   * rest of their revision. @default 256 MiB */
+  readonly watchMemoryMax?: number;
   /** Most comparisons, and most operations in each branch, of a transaction. For a nested one,
    * subtract the longest list of each transaction around it. */
   readonly txnOpsMax: number;

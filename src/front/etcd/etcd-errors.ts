@@ -33,6 +33,10 @@ export const etcdErrors = {
     resourceExhausted,
     'quorate: one response has at most 256 MiB: use a limit, and read the rest after it',
   ),
+  tooManyEvents: etcd(
+    unavailable,
+    'quorate: too many watches wait for a large revision: watch again, or use `fragment`',
+  ),
   noLeader: etcd(unavailable, 'no leader'),
   stopped: etcd(unavailable, 'server stopped'),
   invalidDowngrade: etcd(invalidArgument, 'invalid downgrade target version'),

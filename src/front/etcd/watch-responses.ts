@@ -21,6 +21,15 @@ const joinedBytesMax = 512 * 1024;
 /** The bytes that a key takes in a response besides its name and value, roughly. */
 const keyBytes = 32;
 
+/** The bytes that events take in a response, roughly. */
+export function bytesOf(events: Events): number {
+  let bytes = 0;
+  for (const pair of events.flatMap(({ kv, prev_kv }) => [kv, prev_kv])) {
+    bytes += (pair?.key?.length ?? 0) + (pair?.value?.length ?? 0) + keyBytes;
+  }
+  return bytes;
+}
+
 /** See the head of the file. */
 export class WatchResponses {
   readonly #call: Call<Response>;
@@ -41,10 +50,7 @@ export class WatchResponses {
 
   /** Sends the events of a revision at the end of this turn, with those that follow until then. */
   join(watch_id: number, header: NonNullable<Response['header']>, events: Events): void {
-    let bytes = 0;
-    for (const pair of events.flatMap(({ kv, prev_kv }) => [kv, prev_kv])) {
-      bytes += (pair?.key?.length ?? 0) + (pair?.value?.length ?? 0) + keyBytes;
-    }
+    const bytes = bytesOf(events);
     if (this.#joinedBytes + bytes > joinedBytesMax) this.#flush();
     if (this.#joined.size === 0) this.#clock.afterTurn(() => this.#flush());
     const all = this.#joined.get(watch_id)?.events ?? [];

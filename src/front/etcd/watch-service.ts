@@ -4,11 +4,12 @@
  * Invariants: the revision in a header promises that everything up to it was sent, because clients
  * resume behind it. The changes of one revision are never split over responses, unless the client
  * allows it (`fragment`). A watch gets no change that was made after its user lost the permission.
- * Source: etcd's file `v3rpc/watch.go`.
+ * The memory of all watches of a server is limited. Source: etcd's file `v3rpc/watch.go`.
  */
 
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { GrpcError } from '../../grpc/grpc-status.js';
 import { type Call, type MessageReceiver, type Service, streaming } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { type Need, toRead } from '../../machine/commands/auth-commands.js';
@@ -24,7 +25,7 @@ import {
   WatchResponse,
 } from './etcd-messages.js';
 import { keyRange, keyValue } from './key-requests.js';
-import { type Response, WatchResponses } from './watch-responses.js';
+import { bytesOf, type Response, WatchResponses } from './watch-responses.js';
 
 type Change = {
   -readonly [K in keyof Writable<typeof Event.fields>]: Writable<typeof Event.fields>[K];
@@ -33,13 +34,28 @@ type Change = {
 /** See `EtcdOptions`. */
 const watchBytesDefault = 256 * 1024;
 
+/** See `EtcdOptions`. */
+const watchMemoryDefault = 256 * 1024 * 1024;
+
+/** Estimated bytes in V8 of a watch without its range, and of an event without its keys. */
+const watchCost = 600;
+const eventCost = 400;
+
+/** The bytes that all calls of a server hold: for watches, and for incomplete revisions. */
+interface Held {
+  watches: number;
+  changes: number;
+}
+
 /** The id of responses that concern no single watch. */
 const noWatch = -1;
 
 /** A watch as the client requested it. */
 interface Watch {
-  readonly request: WatchCreateRequest;
+  readonly request: Pick<WatchCreateRequest, 'fragment' | 'progress_notify' | 'start_revision'>;
   readonly need: Need;
+  /** Its estimated memory, bytes. */
+  readonly cost: number;
   /** The revision in the response that created it. No later report may be older. */
   readonly createdAt: number;
   /** The revision of the last compaction at that time. The values before it are gone. */
@@ -54,30 +70,35 @@ interface Watch {
 
 /** The methods by their names. */
 export function watchService(context: EtcdContext): Service {
+  const held: Held = { watches: 0, changes: 0 };
   return {
-    Watch: streaming(WatchRequest, WatchResponse, (call) => new WatchCall(context, call)),
+    Watch: streaming(WatchRequest, WatchResponse, (call) => new WatchCall(context, call, held)),
   };
 }
 
 class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #context: EtcdContext;
   readonly #call: Call<Response>;
+  readonly #held: Held;
   readonly #responses: WatchResponses;
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
   readonly #stopChecks: () => void;
   /** Watches that a compaction has ended. As in etcd, their ids are in use until a cancel. */
   readonly #lostIds = new Set<number>();
+  /** The watch that collects a large revision, and the bytes of that. The others wait for it. */
+  #collecting: { readonly id: number; bytes: number } | null = null;
   #nextId = 0;
   #looksAgain = false;
   #progressTimer: Timer | null = null;
 
-  constructor(context: EtcdContext, call: Call<Response>) {
+  constructor(context: EtcdContext, call: Call<Response>, held: Held) {
     this.#context = context;
     this.#call = call;
+    this.#held = held;
     this.#responses = new WatchResponses(call, context.clock);
     this.#watches = context.replica.watches({
-      mayReport: () => this.#mayReport(),
+      mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport()),
       reported: (id, changes) => this.#changed(id, changes),
       ended: (id, error) => this.#lost(id, error),
     });
@@ -98,13 +119,27 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#progressTimer?.cancel();
     this.#watches.stop();
     this.#stopChecks();
+    for (const id of [...this.#byId.keys(), ...this.#lostIds]) this.#forget(id);
+  }
+
+  /** Frees the id and the memory of a watch. @returns false if the id was not in use. */
+  #forget(id: number): boolean {
+    const watch = this.#byId.get(id);
+    if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return false;
+    this.#held.watches -= watch?.cost ?? watchCost;
+    this.#collected(id);
+    return true;
+  }
+
+  get #memoryMax(): number {
+    return this.#context.options.watchMemoryMax ?? watchMemoryDefault;
   }
 
   #checkAll(): void {
     for (const [id, { need }] of this.#byId) {
       const denial = denialOf(this.#call, need);
       if (denial === null) continue;
-      this.#byId.delete(id);
+      this.#forget(id);
       this.#watches.cancel(id);
       // Without a revision, because the watch may have been behind.
       const header = this.#context.header(0);
@@ -126,9 +161,11 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (watch === undefined || watch.filtersAll) return;
     watch.isQuiet = false;
     const isFirst = revision === watch.compactedAt;
+    const known = watch.changes.length;
     addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
     const { fragment } = watch.request;
-    if (more && !fragment) return;
+    if (more && !fragment) return this.#collect(id, watch.changes.slice(known));
+    this.#collected(id);
     const events = watch.changes;
     // The previous value of the last change may come with the next part.
     watch.changes = more ? events.splice(-1) : [];
@@ -138,10 +175,30 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     else this.#responses.send({ header, watch_id: id, events, fragment: more });
   }
 
+  /** Counts changes that wait for the rest of their revision. Above the limit, the client must come
+   * again later. A single call may exceed it, or it would never get its revision. */
+  #collect(id: number, changes: Change[]): void {
+    const bytes = bytesOf(changes) + changes.length * eventCost;
+    this.#collecting ??= { id, bytes: 0 };
+    this.#collecting.bytes += bytes;
+    this.#held.changes += bytes;
+    if (this.#held.changes <= Math.max(this.#memoryMax, this.#collecting.bytes)) return;
+    this.#sendAway(etcdErrors.tooManyEvents);
+  }
+
+  /** If this watch has collected a revision, the others go on. */
+  #collected(id: number): void {
+    if (this.#collecting?.id !== id) return;
+    this.#held.changes -= this.#collecting.bytes;
+    this.#collecting = null;
+    this.#watches.drained();
+  }
+
   /** The changes that the watch needs were compacted. */
   #lost(id: number, error: ErrorInfo): void {
-    this.#byId.delete(id);
+    this.#forget(id);
     this.#lostIds.add(id);
+    this.#held.watches += watchCost;
     // Without a revision, because nothing was sent up to one.
     const header = this.#context.header(0);
     const compact_revision = error.expected ?? 0;
@@ -161,9 +218,9 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   /** Clients give up a watch that is refused, but repeat a failed call at another server. */
-  #sendAway(): void {
+  #sendAway(error: GrpcError = etcdErrors.stopped): void {
     this.cancelled();
-    this.#call.fail(etcdErrors.stopped);
+    this.#call.fail(error);
   }
 
   #create(request: WatchCreateRequest): void {
@@ -177,9 +234,15 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       refuse(etcdErrors.compacted.message);
       return;
     }
-    // The first possible key: no key has this name, but all come after it.
-    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
-    const range = keyRange(key, request.range_end);
+    const cost = watchCost + 2 * (request.key.length + request.range_end.length);
+    if (this.#held.watches + cost > this.#memoryMax) {
+      refuse('quorate: this server has too many watches: cancel some, or use another server');
+      return;
+    }
+    // The first possible key: no key has this name, but all come after it. The copies let go of
+    // the buffer that the request came in.
+    const key = Uint8Array.from(request.key.length === 0 ? [0] : request.key);
+    const range = keyRange(key, Uint8Array.from(request.range_end));
     const need = [toRead(range)];
     const denial = denialOf(this.#call, need);
     if (denial !== null) {
@@ -210,9 +273,12 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       return;
     }
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
+    const { fragment, progress_notify, start_revision } = request;
+    this.#held.watches += cost;
     this.#byId.set(id, {
-      request,
+      request: { fragment, progress_notify, start_revision },
       need,
+      cost,
       createdAt: revision,
       compactedAt,
       filtersAll: noPuts && noDeletes,
@@ -233,7 +299,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   #cancel(id: number): void {
-    if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return;
+    if (!this.#forget(id)) return;
     this.#watches.cancel(id);
     this.#responses.send({ header: this.#context.header(), watch_id: id, canceled: true });
   }

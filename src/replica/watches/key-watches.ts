@@ -189,7 +189,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
 
   constructor(listener: WatchListener, all: KeyWatches, error: () => ErrorInfo | null) {
     this.listener = {
-      mayReport: () => listener.mayReport(),
+      mayReport: (id) => listener.mayReport(id),
       reported: (id, changes) => listener.reported(id, changes),
       ended: (id, why) => {
         if (this.#watches.delete(id)) all.count -= 1;

@@ -285,7 +285,7 @@ export class KeyWatch implements Watcher {
 
   /** Whether it can receive something now. */
   get mayBeReported(): boolean {
-    return this.credit > 0 && this.owner.listener.mayReport();
+    return this.credit > 0 && this.owner.listener.mayReport(this.id);
   }
 
   /** Whether it needs this change, the `offset`th of its revision. */

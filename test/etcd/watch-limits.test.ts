@@ -1,0 +1,105 @@
+/**
+ * The memory of etcd's watches is limited, and no watch misses an event because of that.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
+import type { Response } from '../../src/front/etcd/watch-responses.js';
+import { watchService } from '../../src/front/etcd/watch-service.js';
+import { type Guard, guarded } from '../../src/front/grpc/guarded-calls.js';
+import type { GrpcError } from '../../src/grpc/grpc-status.js';
+import type { Call, StreamMethod } from '../../src/grpc/methods.js';
+import type { WatchListener } from '../../src/replica/api.js';
+import { put, txn } from '../machine/key-ops.js';
+import { WatchStage } from '../replica/watch-stage.js';
+
+const nothing = (): void => undefined;
+
+/** A server with real watches and a real store. */
+function server(watchMemoryMax: number) {
+  const stage = new WatchStage();
+  const context = {
+    clock: stage.clock,
+    options: { watchMemoryMax },
+    local: { isCurrent: true, hasCaughtUp: true },
+    header: (revision: number) => ({ revision }),
+    replica: {
+      revision: 1,
+      auth: null,
+      watches: (listener: WatchListener) => stage.watches.of(listener),
+      onAuthChanged: () => nothing,
+    },
+  };
+  const guard = { gate: context, rules: { Watch: 'itself' } } as unknown as Guard;
+  const { service } = guarded(guard, { service: watchService(context as unknown as EtcdContext) });
+  const method = service?.['Watch'] as StreamMethod;
+  return { stage, open: () => open(method) };
+}
+
+function open(method: StreamMethod) {
+  const sent: Response[] = [];
+  const failures: number[] = [];
+  const call = {
+    client: {},
+    queuedBytes: 0,
+    onDrained: nothing,
+    send: (response: Response) => sent.push(response),
+    fail: ({ code }: GrpcError) => failures.push(code),
+  };
+  const receiver = method.open(call as unknown as Call<never>);
+  /** Watches all keys from `key` on. @returns whether the server accepts that. */
+  const watch = (key = 'k'): boolean => {
+    const range = { key: Buffer.from(key), range_end: Uint8Array.of(0) };
+    const create_request = { ...range, start_revision: 2, watch_id: 0, filters: [] };
+    receiver.message({ create_request } as never);
+    return sent.at(-1)?.canceled !== true;
+  };
+  const cancel = (watch_id: number) => receiver.message({ cancel_request: { watch_id } } as never);
+  const eventCounts = () => sent.flatMap(({ events }) => events?.length ?? []);
+  return { watch, cancel, eventCounts, failures, leave: () => receiver.cancelled() };
+}
+
+/** Writes a revision of 3 MB, which takes three parts. */
+function writeLarge(stage: WatchStage): void {
+  const puts = Array.from({ length: 30 }, (_, n) => put(`k${n}`, 'x'.repeat(100_000)));
+  stage.apply(txn([], puts));
+  stage.clock.settle();
+}
+
+test('a server refuses watches above its limit, until others end', () => {
+  const { open } = server(2000);
+  const [first, second] = [open(), open()];
+  assert.equal([first.watch(), first.watch(), second.watch()], [true, true, true]);
+  assert.is(second.watch(), false);
+  first.cancel(0);
+  assert.equal([second.watch(), second.watch()], [true, false]);
+  first.leave();
+  assert.equal([second.watch('k'.repeat(1000)), second.watch()], [false, true]);
+});
+
+test('the watches of one call collect a large revision one after the other', () => {
+  const { stage, open } = server(5_000_000);
+  const [call, other] = [open(), open()];
+  for (let count = 0; count < 5; count++) call.watch();
+  other.watch();
+  writeLarge(stage);
+  assert.equal([call.eventCounts(), call.failures], [[30, 30, 30, 30, 30], []]);
+  assert.equal([other.eventCounts(), other.failures], [[30], []]);
+});
+
+test('of too many calls that collect a large revision, at least one gets it', () => {
+  const { stage, open } = server(100_000);
+  const calls = [open(), open(), open()];
+  for (const call of calls) call.watch();
+  writeLarge(stage);
+  const outcomes = calls.map(({ eventCounts, failures }) => [eventCounts(), failures]);
+  const unavailable = [[], [14]];
+  assert.equal(outcomes, [[[30], []], unavailable, unavailable]);
+  const again = open();
+  again.watch();
+  stage.clock.settle();
+  assert.equal(again.eventCounts(), [30]);
+});
+
+test.run();
