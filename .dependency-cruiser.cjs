@@ -17,7 +17,8 @@ const libp2pFamily = [
 ];
 
 /** The commands of the machine and their replies: plain data that clients and fronts speak of. */
-const commands = 'machine/(?:[a-z]+/[a-z-]*commands|commands/session-tag)\\.ts';
+const commands =
+  'machine/(?:[a-z]+/[a-z-]*commands|commands/(?:session-tag|permission-names))\\.ts';
 
 /** The bytes of the machine's kinds of state, for who speaks of them, and what is common to them. */
 const formats = 'machine/(?:formats|command-format|[a-z]+/[a-z]+-format)\\.ts';
@@ -180,7 +181,7 @@ const table = [
   {
     name: 'cli',
     from: 'cli/',
-    files: ['base/', 'client/', 'server/'],
+    files: ['base/', 'client/', 'server/', 'machine/commands/permission-names\\.ts'],
     node: ['[a-z0-9_/]+'],
     packages: ['cli-progress', 'cli-table3', 'commander'],
   },

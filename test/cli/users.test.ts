@@ -7,6 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { describeFault } from '../../src/cli/base/faults.js';
 import { buildProgram } from '../../src/cli/program.js';
+import { actions } from '../../src/machine/commands/auth-commands.js';
 import { createServer } from '../../src/server/embed.js';
 import { writeNewSecret } from '../../src/server/secret-file.js';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
@@ -58,7 +59,17 @@ test('an operator with the secret manages users, and replaces a lost password', 
       ['role grant shop readwrite one', ''],
       ['user grant ann shop', ''],
       ['user list', 'USER LOGIN ROLES\nann password shop\napp certificate\nroot password root'],
-      ['role list', 'ROLE ACCESS KEYS\nshop readwrite key one\nshop write prefix shop/'],
+      ['role grant shop read one --on streams', ''],
+      ['role grant shop readwrite one --on locks', ''],
+      ['role grant shop read --prefix  --on elections', ''],
+      ['role grant shop write member --on actions', `the actions are ${actions.join(', ')}`],
+      ['role grant shop write shop --on znodes', 'the path of a znode begins with /'],
+      ['role revoke shop one --on groups', 'the role has no permission for exactly these names'],
+      [
+        'role list',
+        'ROLE ACCESS ON NAMES\nshop read elections prefix\nshop readwrite locks name one\n' +
+          'shop readwrite keys name one\nshop read streams name one\nshop write keys prefix shop/',
+      ],
     ];
     for (const [line, wanted] of lines) assert.is(await quorate(line), wanted, line);
     using ann = await new AuthClient(address).logIn('ann');
@@ -73,7 +84,9 @@ test('an operator with the secret manages users, and replaces a lost password', 
     assert.equal(await rights(), ['permission denied', 'ok']);
     const { password } = JSON.parse(await quorate('user password root --json'));
     using root = await new AuthClient(address).logIn('root', password);
-    await root.must('Auth/UserList');
+    const [role] = (await root.ask('Auth/RoleGet', { role: 'shop' })).messages;
+    const shown = role?.['perm'] as unknown[];
+    assert.is(shown.length, 4, 'etcd shows no permission for streams');
   }));
 
 test('without a secret, the command does not lock itself out', () =>

@@ -59,7 +59,7 @@ class Cluster {
     const session = new ServerSession(replica, clock);
     const local = new LocalState(replica, session, clock);
     return new Gate(
-      { replica, clock, session, local },
+      { replica, clock, session, local, log: silentLog },
       {
         ...nodeLogins({ tokenTtl: ttlMillis, bcryptCost: 4 }, { clock, log: silentLog }),
         verify: ({ password }, hash, answer) => {
@@ -84,7 +84,7 @@ class Cluster {
 /** Who is admitted as root, or the error. */
 function admitted(gate: Gate, token?: string, client: Credentials['client'] = {}): string {
   let result = 'no answer';
-  const pass = new Pass(gate, { token, client });
+  const pass = new Pass(gate, 'etcd', { token, client });
   const root = (): 'root' => 'root';
   const decide = (error: { readonly code: string } | null): void => {
     result = (error ?? pass.denial(root))?.code ?? `as "${pass.caller.name}"`;
@@ -118,7 +118,9 @@ test('a read is not answered if its barrier brings the end of its permission', (
   const Empty = new MessageType({});
   const Read = unary(Empty, Empty, (_request, call) => gate.local.catchUp(() => call.reply({})));
   const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
-  const method = guarded({ gate, rules: {}, errorOf }, { own: { Read } })['own']?.['Read'];
+  const method = guarded({ gate, protocol: 'etcd', rules: {}, errorOf }, { own: { Read } })[
+    'own'
+  ]?.['Read'];
   const answers: string[] = [];
   const read = (client: Credentials['client']): void => {
     const before = answers.length;
@@ -191,7 +193,9 @@ test('a method cannot resume its stream while a request waits for its check', ()
     return { message: nothing, ended: nothing, cancelled: nothing };
   });
   const errorOf = () => ({ code: 0, message: '' });
-  const method = guarded({ gate, rules: {}, errorOf }, { own: { Talk } })['own']?.['Talk'];
+  const method = guarded({ gate, protocol: 'etcd', rules: {}, errorOf }, { own: { Talk } })[
+    'own'
+  ]?.['Talk'];
   const pauses: boolean[] = [];
   const call = { client: {}, setPaused: (isPaused: boolean) => pauses.push(isPaused) };
   (method as StreamMethod).open(call as unknown as Call<never>).message({} as never);

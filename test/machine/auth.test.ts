@@ -8,14 +8,17 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import {
   type AuthChange,
+  action,
   anonymous,
   type Caller,
+  type NameRange,
+  named,
   type Permission,
 } from '../../src/machine/commands/auth-commands.js';
 import type { Order } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { KeyRange } from '../../src/machine/commands/key-commands.js';
-import { isWithin, spanOf } from '../../src/machine/keys/key-span.js';
+import { isWithin, SpanSet, spanOf } from '../../src/machine/keys/key-span.js';
 import type { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
@@ -166,10 +169,82 @@ test('a user needs a permission for every part of a command, and root for all ot
   assert.is((allowed as Order[]).map(ann).join(' '), 'put txn put leaseRevoked');
 });
 
+test('streams, groups and actions have their own permissions', () => {
+  const append = { op: 'append', stream: 's', records: [text('r')] } as const;
+  const claim = { key: text('k'), createRevision: 1 };
+  const conditions = { expectSeq: null, fence: null, view: null, claim };
+  const group = { stream: 's', group: 'g' };
+  const none = { acknowledged: [], returned: [], retries: [], limit: 1, createAt: 1, lease: 1 };
+  const consume = { op: 'consume', ...group, ...none, trims: false } as const;
+  const acknowledge = { op: 'acknowledge', ...group, lease: 1, seq: 1 } as const;
+  const read = (names: NameRange) => ({ access: 'read', ...names }) as const;
+  const write = (names: NameRange) => ({ access: 'write', ...names }) as const;
+  const [stream, ofGroup] = [named('streams', 's'), write(named('groups', 'g'))];
+  const rows: readonly (readonly [Order, ...Permission[]])[] = [
+    [append, write(stream)],
+    [{ ...append, conditions }, write(stream), read(range('k'))],
+    [
+      { ...append, conditions: { ...conditions, claim: { ...claim, isZnode: true } } },
+      write(stream),
+      read(named('znodes', 'k')),
+    ],
+    [{ op: 'changeStream', stream: 's', change: { kind: 'trim', beforeSeq: 1 } }, write(stream)],
+    [consume, read(stream), ofGroup],
+    [{ ...consume, trims: true }, read(stream), ofGroup, write(stream)],
+    [{ op: 'txn', compares: [], success: [acknowledge], failure: [] }, read(stream), ofGroup],
+    [{ op: 'deleteGroup', ...group }, read(stream), ofGroup],
+    [
+      { op: 'txn', compares: [], success: [{ op: 'add', key: text('k'), amount: 1 }], failure: [] },
+      read(range('k')),
+      write(range('k')),
+    ],
+    [{ op: 'compactKeys', revision: 1 }, write(action('storage'))],
+    [{ op: 'setAlarm', type: 'NOSPACE', member: 1n, isRaised: false }, write(action('alarms'))],
+    [{ op: 'setListings', index: 0, listings: [] }, write(action('members'))],
+  ];
+  const isDenied = (order: Order, permissions: readonly Permission[]): boolean => {
+    const bench = new Users();
+    for (const [at, permission] of permissions.entries()) {
+      bench.change({ kind: 'addRole', role: `${at}` });
+      bench.change({ kind: 'grantPermission', role: `${at}`, permission });
+      bench.change({ kind: 'grantRole', user: 'ann', role: `${at}` });
+    }
+    return bench.enable().session(bench.ann)(order) === 'PERMISSION_DENIED';
+  };
+  for (const [order, ...needed] of rows) {
+    assert.not(isDenied(order, needed), order.op);
+    for (const one of needed) {
+      const { space, ...ofKeys } = one;
+      const elsewhere = space ? ofKeys : { ...one, space: 'streams' as const };
+      assert.ok(isDenied(order, needed.with(needed.indexOf(one), elsewhere)), order.op);
+    }
+  }
+});
+
+test('the check of a large lease looks at one key for each permission, and misses none', () => {
+  const bench = new Users();
+  const { leases } = bench.machine;
+  bench.apply({ op: 'grantLease', tag: null, lease: 1, ttlMillis: 9000 });
+  for (let at = 0; at < 100; at++) bench.apply({ ...put(`${'ac'[at % 2]}${at}`, 1), tag: null });
+  const spans = new SpanSet([range('a', 'b'), range('c', 'd')].map(spanOf));
+  let looks = 0;
+  const spanWith = (key: string) => {
+    looks += 1;
+    return spans.spanWith(key);
+  };
+  assert.equal([leases.isWithin(1, { spanWith }), looks], [true, 2]);
+  for (const key of ['0', 'b', 'd']) {
+    bench.apply({ ...put(key, 1), tag: null });
+    assert.not(leases.isWithin(1, spans), key);
+    bench.apply({ ...put(key), tag: null });
+    assert.ok(leases.isWithin(1, spans), key);
+  }
+});
+
 test('a snapshot has the users of its moment, and the callers of sessions', () => {
   const bench = new Users(
     { access: 'read', ...range('a', '') },
-    { access: 'write', ...range('b') },
+    { access: 'write', ...named('streams', 'a') },
   );
   const { index: session } = bench.enable().apply({ op: 'registerCaller', caller: bench.ann });
   const copy = restored(bench.machine);
@@ -206,9 +281,9 @@ test('the keys of a lease are checked once, however many puts of a transaction n
   const bench = new Users({ access: 'write', ...range('a', 'z') }).enable();
   const leases = bench.machine.leases;
   const asked: unknown[] = [];
-  leases.state = (lease) => {
+  leases.isWithin = (lease) => {
     asked.push(lease);
-    return null;
+    return true;
   };
   const success = [put('a', 1), put('b', 2), put('c', 1), put('d', 2)];
   bench.session(bench.ann)({ op: 'txn', compares: [], success, failure: [] });

@@ -7,6 +7,7 @@ import {
   type AuthChange,
   type AuthFault,
   authFaults,
+  spaces,
 } from '../../src/machine/commands/auth-commands.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
@@ -16,8 +17,13 @@ import { counter, line } from './basic-arbitraries.js';
 
 const is = <const Word>(...words: Word[]) => fc.constantFrom(...words);
 const key = fc.uint8Array({ maxLength: 8 });
-const range = { key, end: fc.option(key) };
-const permission = { access: is('read', 'write', 'readWrite'), ...range };
+const range = fc.record(
+  { key, end: fc.option(key), space: is(...spaces) },
+  { requiredKeys: ['key', 'end'] },
+);
+const permission = fc
+  .tuple(is('read', 'write', 'readWrite'), range)
+  .map(([access, names]) => ({ access, ...names }));
 const hash = fc.string({ maxLength: 60 });
 const caller = fc.record({ name: line, passwordIndex: counter });
 
@@ -29,8 +35,8 @@ const change: fc.Arbitrary<AuthChange> = fc.oneof(
   fc.record({ kind: is('setPassword'), user: line, hash }),
   fc.record({ kind: is('grantRole', 'revokeRole'), user: line, role: line }),
   fc.record({ kind: is('addRole', 'deleteRole'), role: line }),
-  fc.record({ kind: is('grantPermission'), role: line, permission: fc.record(permission) }),
-  fc.record({ kind: is('revokePermission'), role: line, range: fc.record(range) }),
+  fc.record({ kind: is('grantPermission'), role: line, permission }),
+  fc.record({ kind: is('revokePermission'), role: line, range }),
 );
 
 /** Every command about users. */
@@ -53,7 +59,7 @@ export const authReply: fc.Arbitrary<Reply> = fc.record({
 export const authRow: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({ kind: is('auth'), revision: counter, tokenKey: fc.option(key) }),
   fc.record({ kind: is('role'), name: line }),
-  fc.record({ kind: is('permission'), ...permission }),
+  permission.map((one) => ({ kind: 'permission', ...one }) as const),
   fc.record({ kind: is('user'), name: line, hash: fc.option(hash), passwordIndex: counter }),
   fc.record({ kind: is('userRole'), name: line }),
   fc.record({ kind: is('caller'), caller }),
@@ -75,6 +81,6 @@ export const authAnswer: fc.Arbitrary<ClientReply> = fc.record({
   report: fc.record({
     isEnabled: fc.boolean(),
     users: few(fc.record({ name: line, hasPassword: fc.boolean(), roles: few(line) })),
-    roles: few(fc.record({ name: line, permissions: few(fc.record(permission)) })),
+    roles: few(fc.record({ name: line, permissions: few(permission) })),
   }),
 });

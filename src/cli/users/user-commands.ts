@@ -4,8 +4,13 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { permittedPrefix } from '../../client/calls/auth-calls.js';
 import type { Client } from '../../client/client.js';
+import {
+  type Names,
+  namesFault,
+  namesOfRange,
+  rangeOfNames,
+} from '../../machine/commands/permission-names.js';
 import { BcryptThread, bcryptCostDefault } from '../../server/auth/bcrypt-thread.js';
 import { newTokenKey } from '../../server/auth/node-logins.js';
 import {
@@ -35,6 +40,7 @@ interface Run {
     readonly passwordFile?: string;
     readonly certificateOnly?: true;
     readonly prefix?: true;
+    readonly on?: Names['on'];
   };
 }
 
@@ -60,11 +66,14 @@ export const userCommands = {
   'role add': (run: Run, role = '') => change(run, { kind: 'addRole', role }),
   'role grant': (run: Run, role = '', word = '', key = '') => {
     const access = word === 'read' || word === 'write' ? word : 'readWrite';
-    const permission = { access, ...rangeOf(run, key) } as const;
+    const names = namesOf(run, key);
+    const fault = namesFault(names);
+    if (fault !== null) throw new UsageError(fault);
+    const permission = { access, ...rangeOfNames(names) } as const;
     return change(run, { kind: 'grantPermission', role, permission });
   },
   'role revoke': (run: Run, role = '', key = '') => {
-    return change(run, { kind: 'revokePermission', role, range: rangeOf(run, key) });
+    return change(run, { kind: 'revokePermission', role, range: rangeOfNames(namesOf(run, key)) });
   },
   'role delete': (run: Run, role = '') => change(run, { kind: 'deleteRole', role }),
   'role list': listRoles,
@@ -93,9 +102,8 @@ function report(run: Run): Promise<Report> {
   return run.context.client.auth(limits(run));
 }
 
-function rangeOf({ flags }: Run, argument: string): Omit<Permission, 'access'> {
-  const key = keyOf(argument);
-  return flags.prefix ? permittedPrefix(key) : { key, end: null };
+function namesOf({ flags }: Run, argument: string): Names {
+  return { on: flags.on ?? 'keys', name: keyOf(argument), isPrefix: flags.prefix === true };
 }
 
 /** Sets the password of a file. Without a file, it makes one and prints it. */
@@ -153,21 +161,23 @@ async function listRoles(run: Run): Promise<void> {
   });
   if (run.context.json) return roles.forEach(printJson);
   const rows = roles.flatMap(({ name, permissions }) => {
-    const lines = permissions.map(({ access, ...keys }) => [
+    const lines = permissions.map(({ access, on, ...keys }) => [
       access,
+      on,
       Object.entries(keys).flat().join(' '),
     ]);
-    return (lines.length === 0 ? [['', '']] : lines).map((line) => [printable(name), ...line]);
+    return (lines.length === 0 ? [['', '', '']] : lines).map((line) => [printable(name), ...line]);
   });
-  print(await table(['ROLE', 'ACCESS', 'KEYS'], rows));
+  print(await table(['ROLE', 'ACCESS', 'ON', 'NAMES'], rows));
 }
 
-function shown(permission: Permission): { readonly access: string } & Record<string, string> {
-  const { key, end } = permission;
+function shown(permission: Permission): Record<'access' | 'on', string> & Record<string, string> {
   const access = permission.access.toLowerCase();
-  if (end === null) return { access, key: shownKey(key) };
-  if (end.length === 0 && key.length === 1 && key[0] === 0) return { access, prefix: '' };
-  const isPrefix = Buffer.compare(end, permittedPrefix(key).end ?? key) === 0;
-  if (isPrefix) return { access, prefix: shownKey(key) };
-  return { access, from: shownKey(key), ...(end.length > 0 && { to: shownKey(end) }) };
+  const names = namesOfRange(permission);
+  if (names !== null) {
+    const name = names.name.length === 0 ? '' : shownKey(names.name);
+    return { access, on: names.on, [names.isPrefix ? 'prefix' : 'name']: name };
+  }
+  const { space: on = 'keys', key, end } = permission;
+  return { access, on, from: shownKey(key), ...(end?.length && { to: shownKey(end) }) };
 }

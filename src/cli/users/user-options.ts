@@ -4,14 +4,15 @@
  */
 
 import { Argument, type Command, Option } from 'commander';
+import { permissionKinds } from '../../machine/commands/permission-names.js';
 import { examples, readName } from '../base/arguments.js';
 import { withClient } from '../base/context.js';
 import type { UserCommands } from './user-commands.js';
 
 /** Adds the three commands. */
 export function addUsers(program: Command): void {
-  addUser(program.command('user').description('add and change the users of gRPC, JSON and etcd'));
-  addRole(program.command('role').description('add roles, and give them permissions for keys'));
+  addUser(program.command('user').description('add and change the users of all protocols'));
+  addRole(program.command('role').description('add roles, and give them permissions'));
   const auth = program.command('auth').description('turn authentication on or off');
   add(auth, 'enable', 'require a login; adds the user root if it is missing', ['']);
   add(auth, 'disable', 'let every client do everything again', ['']);
@@ -44,19 +45,28 @@ function addUser(user: Command): void {
 
 function addRole(role: Command): void {
   const name = ['<role>', 'name of the role', readName] as const;
-  const key = ['<key>', 'a key, or with --prefix the beginning of keys'] as const;
-  const prefix = ['--prefix', 'all keys that begin like this; "" is all keys'] as const;
+  const key = ['<name>', 'a key or another name, or with --prefix its beginning'] as const;
+  const prefix = ['--prefix', 'all names that begin like this; "" is all names'] as const;
+  const on = (): Option =>
+    new Option('--on <kind>', 'what has this name').choices(permissionKinds).default('keys');
   const access = new Argument('<access>', 'what it allows').choices(['read', 'write', 'readwrite']);
   add(role, 'add', 'add a role without permissions', ['shop']).argument(...name);
-  add(role, 'grant', 'allow a role to read or write keys', ['shop readwrite --prefix shop/'])
+  add(role, 'grant', 'allow a role to read or write', [
+    'shop readwrite --prefix shop/',
+    'shop write orders --on streams',
+    'shop readwrite --prefix /shop --on znodes',
+    'monitor read metrics --on actions',
+  ])
     .argument(...name)
     .addArgument(access)
     .argument(...key)
-    .option(...prefix);
+    .option(...prefix)
+    .addOption(on());
   add(role, 'revoke', 'take a permission from a role', ['shop --prefix shop/'])
     .argument(...name)
     .argument(...key)
-    .option(...prefix);
+    .option(...prefix)
+    .addOption(on());
   add(role, 'delete', 'delete a role, and take it from all users', ['shop']).argument(...name);
   add(role, 'list', 'list the roles with their permissions', ['']);
 }

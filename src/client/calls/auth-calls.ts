@@ -4,8 +4,6 @@
 
 import { QuorateError } from '../../base/errors.js';
 import type { AuthChange, AuthFault, AuthReport } from '../../machine/commands/auth-commands.js';
-import { prefixEnd } from '../../machine/commands/built-commands.js';
-import type { KeyRange } from '../../machine/commands/key-commands.js';
 import type { CallLimits } from './caller.js';
 import { OperatorCalls } from './operator-calls.js';
 
@@ -21,13 +19,8 @@ const messages: Readonly<Record<AuthFault, string>> = {
   roleNotFound: 'there is no such role: quorate role list shows all',
   roleNotGranted: 'the user does not have this role',
   invalidRange: 'this range has no keys',
-  permissionNotGranted: 'the role has no permission for exactly these keys',
+  permissionNotGranted: 'the role has no permission for exactly these names',
 };
-
-/** The range of a permission for the keys with a prefix. All keys come after the byte 0. */
-export function permittedPrefix(prefix: Uint8Array): KeyRange {
-  return { key: prefix.length === 0 ? Uint8Array.of(0) : prefix, end: prefixEnd(prefix) };
-}
 
 /** Calls about users and roles. */
 export abstract class AuthCalls extends OperatorCalls {

@@ -8,6 +8,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
 import { anonymous, type Caller, type Need } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { LocalState } from './local-state.js';
@@ -32,11 +33,19 @@ export interface Credentials {
   /** The value of the header `authorization`, with or without `Bearer`. */
   readonly token: string | undefined;
   /** See `ClientPath`. */
-  readonly client: { readonly certifiedName?: string | undefined; readonly needsLogin?: boolean };
+  readonly client: {
+    readonly host?: string | undefined;
+    readonly certifiedName?: string | undefined;
+    readonly needsLogin?: boolean;
+  };
 }
+
+/** The interfaces of a server. `etcd` and `quorate.v1` are served by gRPC and as JSON. */
+export type Protocol = 'native' | 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metrics';
 
 export interface GateDeps extends LoginsDeps {
   readonly session: ServerSession;
+  readonly log: Log;
 }
 
 /** See the head of the file. */
@@ -44,6 +53,7 @@ export class Gate {
   readonly replica: ReplicaApi;
   readonly logins: Logins;
   readonly local: LocalState;
+  readonly #log: Log;
   readonly #session: ServerSession;
   /** By the password index and the name of their callers. */
   readonly #sessions = new Map<string, ServerSession>();
@@ -52,6 +62,7 @@ export class Gate {
   constructor(deps: GateDeps, options: LoginOptions) {
     this.replica = deps.replica;
     this.local = deps.local;
+    this.#log = deps.log;
     this.logins = new Logins(deps, options);
     this.#session = deps.session;
     this.#anonymous = deps.session.forCaller(anonymous);
@@ -71,23 +82,45 @@ export class Gate {
     return session;
   }
 
+  /**
+   * The last word on a request. Every protocol calls this once for each request, before it begins.
+   * A write that passes may still be refused by the machine.
+   * @param operation its name in the protocol, such as `Put` or `setData`
+   * @param denial what the check of permissions has found
+   * @returns why the request is refused; null: it begins
+   */
+  decide(pass: Pass, operation: string, denial: ErrorInfo | null): ErrorInfo | null {
+    if (denial === null) return null;
+    const { protocol, caller, host = '' } = pass;
+    this.#log.debug({ protocol, operation, user: caller.name, host }, 'a request was refused');
+    return denial;
+  }
+
   /** Fails all open writes. */
   stop(): void {
     for (const session of [this.#anonymous, ...this.#sessions.values()]) session.stop();
   }
 }
 
-/** The access of one request. Its token is checked once, so a long call outlasts the token. */
+/** The access of one request or one connection. Its token is checked once, so a long call outlasts
+ * the token. */
 export class Pass {
+  readonly protocol: Protocol;
   readonly #gate: Gate;
   readonly #client: Credentials['client'];
   readonly #token: string | undefined;
   #ofToken: Caller | null = null;
 
-  constructor(gate: Gate, { client, token }: Credentials) {
+  constructor(gate: Gate, protocol: Protocol, { client, token }: Credentials) {
+    this.protocol = protocol;
     this.#gate = gate;
     this.#client = client;
     this.#token = token?.startsWith('Bearer ') ? token.slice('Bearer '.length) : token;
+  }
+
+  /** The IP address of the client. */
+  get host(): string | undefined {
+    return this.#client.host;
   }
 
   /** Who it is, as of the last check. A token comes before a certificate. */

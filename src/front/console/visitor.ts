@@ -43,7 +43,7 @@ export class Visitor {
   /** For the writes of an admitted visitor. The machine checks those of a user again. */
   get session(): ServerSession {
     if (this.#hasTicket) return this.#door.session;
-    const pass = new Pass(this.#door.gate, this.#credentials);
+    const pass = new Pass(this.#door.gate, 'console', this.#credentials);
     pass.denial(root);
     return this.#door.gate.sessionOf(pass.caller);
   }
@@ -54,7 +54,7 @@ export class Visitor {
     if (this.#hasTicket) return null;
     if (this.#door.hasSecret && !this.#hasUsers) return new QuorateError('UNAUTHENTICATED', 'link');
     // A new pass each time, because a token lasts only while it is used.
-    const error = new Pass(this.#door.gate, this.#credentials).denial(root);
+    const error = new Pass(this.#door.gate, 'console', this.#credentials).denial(root);
     if (error === null) return null;
     return new QuorateError(
       'UNAUTHENTICATED',

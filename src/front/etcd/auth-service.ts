@@ -10,6 +10,7 @@ import {
   type AuthChange,
   type AuthFault,
   type AuthState,
+  forKeys,
   isPasswordHash,
   root,
 } from '../../machine/commands/auth-commands.js';
@@ -144,7 +145,7 @@ function roleMethods(context: EtcdContext): Service {
     RoleGet: reading(context, [RoleRequest, RoleGetResponse], ({ role }, { roles }) => {
       const all = roles.get(role);
       if (all === undefined) return 'roleNotFound';
-      return { perm: role === root ? [everything] : all.map(messages.etcdPermission) };
+      return { perm: role === root ? [everything] : forKeys(all).map(messages.etcdPermission) };
     }),
 
     RoleList: reading(context, [Empty, RolesResponse], (_, { roles }) => {

@@ -79,7 +79,7 @@ export function etcdApi(backend: Backend, options: EtcdOptions): Api {
   );
   return {
     services: guarded(
-      { gate: backend.gate, rules: etcdRules, errorOf: etcdError },
+      { gate: backend.gate, protocol: 'etcd', rules: etcdRules, errorOf: etcdError },
       {
         'etcdserverpb.KV': kvService(context),
         'etcdserverpb.Lease': leaseService(context),

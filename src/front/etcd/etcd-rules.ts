@@ -3,7 +3,13 @@
  * root. Source: etcd's files `apply_auth.go`, `v3_server.go` and `v3rpc/maintenance.go`.
  */
 
-import { type Need, toRead, toUseLease, toWrite } from '../../machine/commands/auth-commands.js';
+import {
+  action,
+  type Need,
+  toRead,
+  toUseLease,
+  toWrite,
+} from '../../machine/commands/auth-commands.js';
 import { needOf } from '../../machine/commands/built-commands.js';
 import { needs, type Rule } from '../grpc/guarded-calls.js';
 import { NameRequest, RoleRequest } from './auth-messages.js';
@@ -25,12 +31,17 @@ const toLead = needs(messages.ResignRequest, ({ leader }): Need => {
   return leader === undefined ? [] : [toWrite({ key: leader.key, end: null })];
 });
 
+const toChangeMembers = (): Need => [toWrite(action('members'))];
+const toMaintain = (): Need => [toWrite(action('storage'))];
+const toHash = (): Need => [toRead(action('storage'))];
+
 /** The rules by the names of the methods. */
 export const etcdRules: Readonly<Record<string, Rule>> = {
   Range: needs(messages.RangeRequest, (request) => needOf(rangeOp(request))),
   Put: needs(messages.PutRequest, (request) => needOf(putOp(request))),
   DeleteRange: needs(messages.DeleteRangeRequest, (request) => needOf(deleteRangeOp(request))),
   Txn: needs(messages.TxnRequest, (request) => needOf(txnOp(request, Number.POSITIVE_INFINITY))),
+  Compact: toMaintain,
   Watch: 'itself',
 
   LeaseGrant: () => [],
@@ -51,7 +62,17 @@ export const etcdRules: Readonly<Record<string, Rule>> = {
 
   MemberList: 'user',
   Status: 'user',
-  Alarm: needs(messages.AlarmRequest, ({ action }) => (action === 0 ? [] : 'root')),
+  Alarm: needs(messages.AlarmRequest, (request) => {
+    return request.action === 0 ? [] : [toWrite(action('alarms'))];
+  }),
+  MemberAdd: toChangeMembers,
+  MemberUpdate: toChangeMembers,
+  MemberPromote: toChangeMembers,
+  MemberRemove: toChangeMembers,
+  MoveLeader: toChangeMembers,
+  Defragment: toMaintain,
+  Hash: toHash,
+  HashKV: toHash,
 
   Authenticate: 'anyone',
   UserGet: needs(NameRequest, ({ name }, caller) => (name === caller.name ? [] : 'root')),

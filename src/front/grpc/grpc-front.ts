@@ -123,11 +123,11 @@ export class GrpcFront implements Front {
   }
 
   serve(replica: ReplicaApi): void {
-    const { clock, logins } = this.#deps;
+    const { clock, log, logins } = this.#deps;
     const session = new ServerSession(replica, clock);
     const local = new LocalState(replica, session, clock);
     const parts = { replica, clock, session, local };
-    const backend = { ...parts, gate: new Gate(parts, logins) };
+    const backend = { ...parts, gate: new Gate({ ...parts, log }, logins) };
     local.start();
     const apis = this.#deps.apis(backend);
     const methods = new Map<string, Method>();

@@ -13,7 +13,7 @@ import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, MessageReceiver, Method, Service } from '../../grpc/methods.js';
 import type { Fields, MessageOf, MessageType } from '../../grpc/protobuf.js';
 import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
-import { type Gate, Pass } from '../base/gate.js';
+import { type Gate, Pass, type Protocol } from '../base/gate.js';
 import type { ServerSession } from '../base/server-session.js';
 
 /** What a request needs. It may throw GrpcFailure. */
@@ -36,6 +36,7 @@ export function needs<F extends Fields>(_type: MessageType<F>, need: NeedOf<Mess
 /** How an API is protected. */
 export interface Guard {
   readonly gate: Gate;
+  readonly protocol: Protocol;
   /** By the name of a method, without that of its service. */
   readonly rules: Readonly<Record<string, Rule>>;
   /** Translates an error for the clients of the API. */
@@ -50,12 +51,13 @@ export function guarded(
   const protect = (name: string, method: Method): Method => {
     const rule = guard.rules[name] ?? needsRoot;
     if (rule === 'anyone') return method;
+    const check = { name, rule };
     if ('open' in method) {
-      return { ...method, open: (call) => new GuardedCall(guard, rule, call).open(method.open) };
+      return { ...method, open: (call) => new GuardedCall(guard, check, call).open(method.open) };
     }
     const isLong = method.sendsMany === true;
     const handle = (request: never, call: Call<never>): void =>
-      new GuardedCall(guard, rule, call).handle(request, method.handle, isLong);
+      new GuardedCall(guard, check, call).handle(request, method.handle, isLong);
     return { ...method, handle };
   };
   return mapValues(services, (_, service) => mapValues(service, protect));
@@ -83,11 +85,18 @@ function mapValues<T>(all: Readonly<Record<string, T>>, map: (name: string, valu
 
 const nothing = (): void => undefined;
 
+/** The name of a method, and its rule. */
+interface Check {
+  readonly name: string;
+  readonly rule: Exclude<Rule, 'anyone'>;
+}
+
 /** A call as its method sees it. */
 class GuardedCall implements Call<never> {
   readonly pass: Pass;
   readonly #guard: Guard;
-  readonly #rule: Exclude<Rule, 'anyone'>;
+  readonly #name: string;
+  readonly #rule: Check['rule'];
   readonly #call: Call<never>;
   /** The last request that the method got. */
   #request: never | undefined;
@@ -104,8 +113,9 @@ class GuardedCall implements Call<never> {
   #left: () => void = nothing;
   #stopChecks: () => void = nothing;
 
-  constructor(guard: Guard, rule: Exclude<Rule, 'anyone'>, call: Call<never>) {
-    this.pass = new Pass(guard.gate, call);
+  constructor(guard: Guard, { name, rule }: Check, call: Call<never>) {
+    this.pass = new Pass(guard.gate, guard.protocol, call);
+    this.#name = name;
     this.#guard = guard;
     this.#rule = rule;
     this.#call = call;
@@ -126,7 +136,8 @@ class GuardedCall implements Call<never> {
     let hasEnded = false;
     return {
       message: (request) => {
-        if (this.#hasWritten) return receiver.message(request);
+        // The machine checks the later writes, and answers them in their order.
+        if (this.#hasWritten) return this.#begin(null, () => receiver.message(request));
         let isPaused = false;
         this.#isWaiting = true;
         this.#admit(request, () => {
@@ -163,26 +174,29 @@ class GuardedCall implements Call<never> {
 
   /** Calls `serve` if the request is allowed, perhaps later. */
   #admit(request: never, serve: () => void): void {
-    const { gate, errorOf } = this.#guard;
+    const { gate } = this.#guard;
     const rule = this.#rule;
-    const begin = (): void => {
-      this.#isAdmitted = rule !== 'itself';
-      this.#checked = this.#auth;
-      serve();
-    };
     const decide = (error: ErrorInfo | null): void => {
       if (this.isOver) return;
-      const denial = rule === 'itself' ? null : (error ?? this.pass.denial(this.#need));
-      if (denial === null) begin();
-      else this.#end(errorOf(denial));
+      this.#begin(rule === 'itself' ? null : (error ?? this.pass.denial(this.#need)), serve);
     };
     this.#request = request;
     this.#isAdmitted = false;
     this.#orFail(() => {
       const { pass } = this;
-      if (rule === 'user' ? pass.denial(this.#need) === null : pass.mayBegin(this.#need)) begin();
+      const mayBegin =
+        rule === 'user' ? pass.denial(this.#need) === null : pass.mayBegin(this.#need);
+      if (mayBegin) this.#begin(null, serve);
       else gate.local.catchUp((error) => this.#orFail(() => decide(error)));
     });
+  }
+
+  #begin(denial: ErrorInfo | null, serve: () => void): void {
+    const refusal = this.#guard.gate.decide(this.pass, this.#name, denial);
+    if (refusal !== null) return this.#end(this.#guard.errorOf(refusal));
+    this.#isAdmitted = this.#rule !== 'itself';
+    this.#checked = this.#auth;
+    serve();
   }
 
   #orFail(work: () => void): void {

@@ -44,7 +44,7 @@ export function quorateApi(backend: Backend, recordBytesMax: number): Api {
   return {
     services: {
       ...guarded(
-        { gate: backend.gate, rules: quorateRules, errorOf: grpcError },
+        { gate: backend.gate, protocol: 'quorate.v1', rules: quorateRules, errorOf: grpcError },
         { [serviceName]: service },
       ),
       // These two show nothing of the cluster but whether it serves.

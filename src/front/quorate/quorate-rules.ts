@@ -1,22 +1,39 @@
 /**
  * What each method of Quorate's own service needs while authentication is on. Methods that are not
- * listed need root: roles have no permissions for streams. For a write, this is only the first
- * check. The machine also checks its conditions, its fence and its lease.
+ * listed need root. For a write, this is only the first check. The machine also checks its
+ * conditions, its fence and its lease.
  */
 
 import { utf8Bytes } from '../../base/utf8.js';
-import { toRead, toUseLease, toWrite } from '../../machine/commands/auth-commands.js';
-import { prefixEnd } from '../../machine/commands/built-commands.js';
+import { named, toRead, toUseLease, toWrite } from '../../machine/commands/auth-commands.js';
+import { prefixEnd, toConsume } from '../../machine/commands/built-commands.js';
 import { needs, type Rule } from '../grpc/guarded-calls.js';
 import { rangeOf } from './key-methods.js';
 import * as messages from './messages.js';
+import { defaultStream } from './stream-methods.js';
 
 const toSee = needs(messages.GetRequest, (request) => [toRead(rangeOf(request))]);
 const toChange = needs(messages.Fence, ({ key }) => [toWrite({ key, end: null })]);
 const toHoldLease = needs(messages.LeaseRequest, ({ lease }) => [toUseLease(lease)]);
 
+const ofStream = (access: typeof toRead): Rule =>
+  needs(messages.TrimRequest, ({ stream }) => [access(named('streams', stream || defaultStream))]);
+const toUseGroup = needs(messages.DeleteGroupRequest, toConsume);
+
 /** The rules by the names of the methods. */
 export const quorateRules: Readonly<Record<string, Rule>> = {
+  Append: ofStream(toWrite),
+  AppendPipeline: ofStream(toWrite),
+  Read: ofStream(toRead),
+  Follow: ofStream(toRead),
+  Trim: ofStream(toWrite),
+
+  Receive: toUseGroup,
+  Acknowledge: toUseGroup,
+  Retry: toUseGroup,
+  DeleteGroup: toUseGroup,
+  ListGroups: needs(messages.ListGroupsRequest, ({ stream }) => [toRead(named('streams', stream))]),
+
   Get: toSee,
   Watch: toSee,
   Put: toChange,

@@ -38,7 +38,7 @@ type AppendRequest = ValueOf<typeof messages.AppendRequest>;
 type AppendResponse = Writable<typeof messages.AppendResponse.fields>;
 
 /** The stream of requests that name none. */
-const defaultStream = 'log';
+export const defaultStream = 'log';
 
 /** Records in the answer to a read without a limit. */
 const readLimitDefault = 1000;

@@ -13,12 +13,12 @@ import {
   type AuthFault,
   type AuthState,
   isValidRange,
+  type NameRange,
   type Permission,
   root,
   type User,
 } from '../commands/auth-commands.js';
 import { compareBytes } from '../commands/byte-order.js';
-import type { KeyRange } from '../commands/key-commands.js';
 
 type Tree<Value> = InstanceType<typeof sortedBTree.default<string, Value>>;
 
@@ -150,7 +150,7 @@ export class AuthDraft implements AuthState {
     const all = this.roles.get(role);
     if (all === undefined) return 'roleNotFound';
     // As in etcd, only the first permission that begins at this key can be replaced.
-    const first = all.find((each) => compareBytes(each.key, permission.key) === 0);
+    const first = all.find((each) => beginsAlike(each, permission));
     const own = copyOf(permission);
     const changed =
       first !== undefined && isSameRange(first, own)
@@ -176,13 +176,18 @@ export class AuthDraft implements AuthState {
 }
 
 /** A permission that is no view of a log entry or a snapshot. */
-export function copyOf({ access, key, end }: Permission): Permission {
-  return { access, key: new Uint8Array(key), end: end && new Uint8Array(end) };
+export function copyOf({ access, key, end, space }: Permission): Permission {
+  const range = { key: new Uint8Array(key), end: end && new Uint8Array(end) };
+  return { access, ...range, ...(space && { space }) };
 }
 
-function isSameRange(a: KeyRange, b: KeyRange): boolean {
+function beginsAlike(a: NameRange, b: NameRange): boolean {
+  return a.space === b.space && compareBytes(a.key, b.key) === 0;
+}
+
+function isSameRange(a: NameRange, b: NameRange): boolean {
   const isSameEnd = a.end && b.end ? compareBytes(a.end, b.end) === 0 : a.end === b.end;
-  return isSameEnd && compareBytes(a.key, b.key) === 0;
+  return isSameEnd && beginsAlike(a, b);
 }
 
 function without(user: User, role: string): User {

@@ -5,9 +5,11 @@
 
 import {
   bytes,
+  type Fields,
   type Format,
   flag,
   list,
+  maybe,
   optional,
   record,
   text,
@@ -26,7 +28,10 @@ import {
   authNameBytesMax,
   type Caller,
   type ChangeAuth,
+  type NameRange,
+  type Permission,
   permissionKeyBytesMax,
+  spaces,
 } from '../commands/auth-commands.js';
 import type { AuthRow } from '../snapshot/state-rows.js';
 
@@ -34,8 +39,11 @@ const name = text(authNameBytesMax, 'name');
 const hash = text(60, 'password hash');
 const tokenKey = bytes(64, 'token key');
 const key = bytes(permissionKeyBytesMax, 'key');
-const range = { key, end: optional(key) };
-const permission = { access: word(['read', 'write', 'readWrite'] as const), ...range };
+const range: Fields<NameRange> = { key, end: optional(key), space: maybe(word(spaces)) };
+const permission: Fields<Permission> = {
+  access: word(['read', 'write', 'readWrite'] as const),
+  ...range,
+};
 
 /** Who makes a request. */
 export const caller = record<Caller>({ name, passwordIndex: u64 });

@@ -3,21 +3,24 @@
  * it, and front ends check reads. Source: etcd's file `auth/range_perm_cache.go`;
  * docs/adr/0075-sessions-belong-to-users.md.
  *
- * Invariant: a range is allowed only if each possible key in it is in a permission of the user.
+ * Invariant: a range is allowed only if each possible name in it is in a permission of the user.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesMax } from '../../base/limits.js';
 import {
+  type Access,
   type AuthBook,
   type AuthState,
   type Caller,
   type ChangeAuth,
-  type KeyAccess,
   type Need,
+  type Permission,
   root,
+  type Space,
   type User,
 } from '../commands/auth-commands.js';
+import { byteText } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import { SpanSet, spanOf } from '../keys/key-span.js';
 import type { LeaseBook } from '../leases/leases.js';
@@ -38,15 +41,29 @@ const oldLogin: ErrorInfo = {
 
 const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the role root' };
 
-const notPermitted: ErrorInfo = {
-  code: 'PERMISSION_DENIED',
-  message: 'no role of this user has a permission for these keys',
-};
+/** The names that a user may read and write. */
+class Rights {
+  readonly #permissions: readonly Permission[];
+  readonly #spans = { read: new Map<unknown, SpanSet>(), write: new Map<unknown, SpanSet>() };
 
-/** The keys that a user may read and write. */
-type Rights = Readonly<Record<KeyAccess['access'], SpanSet>>;
+  constructor(permissions: readonly Permission[]) {
+    this.#permissions = permissions;
+  }
 
-const noRights: Rights = { read: new SpanSet(), write: new SpanSet() };
+  /** @param space @default keys */
+  spans(access: Access['access'], space?: Space): SpanSet {
+    let spans = this.#spans[access].get(space);
+    if (spans === undefined) {
+      const fits = (one: Permission): boolean =>
+        one.space === space && (one.access === access || one.access === 'readWrite');
+      spans = new SpanSet(this.#permissions.filter(fits).map(spanOf));
+      this.#spans[access].set(space, spans);
+    }
+    return spans;
+  }
+}
+
+const noRights = new Rights([]);
 
 /** See the head of the file. */
 export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
@@ -89,35 +106,27 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     if (need === 'root') return notRoot;
     // A certificate may name a user who does not exist.
     const rights = user === undefined ? noRights : this.#rightsOf(user);
-    const isAllowed = withEachLeaseOnce(need).every((one) => this.#allows(rights[one.access], one));
-    return isAllowed ? null : notPermitted;
+    const missing = withEachLeaseOnce(need).find((one) => !this.#allows(rights, one));
+    return missing === undefined ? null : notPermitted(missing);
   }
 
-  #allows(spans: SpanSet, wanted: KeyAccess): boolean {
+  #allows(rights: Rights, wanted: Access): boolean {
     if ('range' in wanted) {
       const { from, end } = spanOf(wanted.range);
-      const span = spans.spanWith(from);
+      const span = rights.spans(wanted.access, wanted.range.space).spanWith(from);
       return span !== null && (span.end === null || (end !== null && end <= span.end));
     }
-    // Its end would delete znodes, for which roles give no permission.
+    // Its end would delete znodes.
     if (wanted.lease !== 'all' && this.#zooKeeperSessions.has(wanted.lease)) return false;
+    const spans = rights.spans(wanted.access);
     const leases = wanted.lease === 'all' ? this.#leases.list(0, leasesMax) : [wanted.lease];
-    for (const lease of leases) {
-      for (const key of this.#leases.state(lease)?.keys ?? []) {
-        if (spans.spanWith(key) === null) return false;
-      }
-    }
-    return true;
+    return leases.every((lease) => this.#leases.isWithin(lease, spans));
   }
 
   #rightsOf(user: User): Rights {
     let rights = this.#rights.get(user);
     if (rights === undefined) {
-      const all = user.roles.flatMap((role) => this.#state.roles.get(role) ?? []);
-      rights = {
-        read: new SpanSet(all.filter(({ access }) => access !== 'write').map(spanOf)),
-        write: new SpanSet(all.filter(({ access }) => access !== 'read').map(spanOf)),
-      };
+      rights = new Rights(user.roles.flatMap((role) => this.#state.roles.get(role) ?? []));
       this.#rights.set(user, rights);
     }
     return rights;
@@ -152,10 +161,18 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
   }
 }
 
-/** The check of a lease reads all its keys, and each put of a transaction may name it. */
-function withEachLeaseOnce(need: readonly KeyAccess[]): readonly KeyAccess[] {
+/** It does not name a key: those of a lease may be secret. */
+function notPermitted(missing: Access): ErrorInfo {
+  const { space = 'keys', key } = 'range' in missing ? missing.range : {};
+  const what = key && space === 'actions' ? `the action ${byteText(key)}` : `these ${space}`;
+  const message = `no role of this user has the permission ${missing.access} for ${what}`;
+  return { code: 'PERMISSION_DENIED', message };
+}
+
+/** Each put of a transaction may name the same lease. */
+function withEachLeaseOnce(need: readonly Access[]): readonly Access[] {
   if (need.length <= 2) return need;
-  const idOf = (one: KeyAccess) => ('lease' in one ? `${one.access} ${one.lease}` : one);
+  const idOf = (one: Access) => ('lease' in one ? `${one.access} ${one.lease}` : one);
   return [...new Map(need.map((one) => [idOf(one), one])).values()];
 }
 

@@ -6,6 +6,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
+import { utf8Bytes } from '../../base/utf8.js';
 import type { Index, Term } from '../../raft/types.js';
 import { compareBytes } from './byte-order.js';
 import type { KeyRange } from './key-commands.js';
@@ -36,9 +37,30 @@ export interface Caller {
 /** A caller who has not logged in. */
 export const anonymous: Caller = { name: '', passwordIndex: 0 };
 
-/** What a role may do with a range of keys. */
-export interface Permission extends KeyRange {
+/** What has permissions besides keys. Each has its own names. The order is part of the format. */
+export const spaces = ['streams', 'groups', 'znodes', 'actions'] as const;
+
+/** One of `spaces`. */
+export type Space = (typeof spaces)[number];
+
+/** The names in the space `actions`: what operators do. A backup is none of them. It contains the
+ * key that signs tokens, so it needs root. */
+export const actions = ['alarms', 'members', 'metrics', 'policy', 'storage'] as const;
+
+/** A range of keys, or of other names as UTF-8. */
+export interface NameRange extends KeyRange {
+  /** @default they are keys */
+  readonly space?: Space;
+}
+
+/** What a role may do with a range of names. */
+export interface Permission extends NameRange {
   readonly access: 'read' | 'write' | 'readWrite';
+}
+
+/** The permissions for keys. etcd knows no others. */
+export function forKeys(all: readonly Permission[]): readonly Permission[] {
+  return all.filter(({ space }) => space === undefined);
 }
 
 /** Whether a permission may have this range: it must contain a key. */
@@ -97,14 +119,14 @@ export function authReport({ tokenKey, users, roles }: AuthState): AuthReport {
   };
 }
 
-/** Access to a range of keys, to the keys of a lease, or to the keys of all leases. */
-export type KeyAccess = { readonly access: 'read' | 'write' } & (
-  | { readonly range: KeyRange }
+/** Access to a range of names, to the keys of a lease, or to the keys of all leases. */
+export type Access = { readonly access: 'read' | 'write' } & (
+  | { readonly range: NameRange }
   | { readonly lease: LeaseId | 'all' }
 );
 
 /** What a request needs: the role root, or a login and each access of a list. */
-export type Need = 'root' | readonly KeyAccess[];
+export type Need = 'root' | readonly Access[];
 
 /** The read-only part of users and roles. */
 export interface AuthBook {
@@ -127,7 +149,7 @@ export type AuthChange =
   | { readonly kind: 'addRole'; readonly role: string }
   | { readonly kind: 'deleteRole'; readonly role: string }
   | { readonly kind: 'grantPermission'; readonly role: string; readonly permission: Permission }
-  | { readonly kind: 'revokePermission'; readonly role: string; readonly range: KeyRange };
+  | { readonly kind: 'revokePermission'; readonly role: string; readonly range: NameRange };
 
 /** Changes users or roles. Reply: `authChanged`. */
 export interface ChangeAuth {
@@ -165,16 +187,26 @@ export interface AuthReply {
 }
 
 /** The need to read a range. */
-export function toRead(range: KeyRange): KeyAccess {
+export function toRead(range: NameRange): Access {
   return { access: 'read', range };
 }
 
 /** The need to write a range. */
-export function toWrite(range: KeyRange): KeyAccess {
+export function toWrite(range: NameRange): Access {
   return { access: 'write', range };
 }
 
+/** The range of one name. */
+export function named(space: Exclude<Space, 'actions'>, name: string): NameRange {
+  return { space, key: utf8Bytes(name), end: null };
+}
+
+/** The range of one action. */
+export function action(name: (typeof actions)[number]): NameRange {
+  return { space: 'actions', key: utf8Bytes(name), end: null };
+}
+
 /** The need to renew or revoke a lease, or to attach a key to it. */
-export function toUseLease(lease: LeaseId): KeyAccess {
+export function toUseLease(lease: LeaseId): Access {
   return { access: 'write', lease };
 }

@@ -7,8 +7,19 @@
 import { QuorateError } from '../../base/errors.js';
 import { keyBytesMax } from '../../base/limits.js';
 import { utf8Bytes } from '../../base/utf8.js';
-import { type KeyAccess, type Need, toRead, toUseLease, toWrite } from './auth-commands.js';
+import {
+  type Access,
+  action,
+  type NameRange,
+  type Need,
+  named,
+  type Space,
+  toRead,
+  toUseLease,
+  toWrite,
+} from './auth-commands.js';
 import type { Command, Reply } from './commands.js';
+import type { GroupName } from './group-commands.js';
 import type {
   AddResult,
   Claim,
@@ -184,14 +195,25 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return new Uint8Array(0);
 }
 
+/** The range of all names with a prefix. No name begins with the byte 0. */
+export function prefixed(space: Space, prefix: string): NameRange {
+  const key = utf8Bytes(prefix);
+  return { space, key: prefix === '' ? Uint8Array.of(0) : key, end: prefixEnd(key) };
+}
+
+/** The need to be a consumer of a group, or to delete it. */
+export function toConsume({ stream, group }: GroupName): readonly Access[] {
+  return [toRead(named('streams', stream)), toWrite(named('groups', group))];
+}
+
 /** What a command or a read needs, whichever branches it takes. What is not listed needs root. */
 export function needOf(op: Command | Order | KeyOp): Need {
-  const all: KeyAccess[] = [];
+  const all: Access[] = [];
   return addAccess(op, all) ? all : 'root';
 }
 
 /** @returns false: the operation needs root */
-function addAccess(op: Command | Order | KeyOp, all: KeyAccess[]): boolean {
+function addAccess(op: Command | Order | KeyOp, all: Access[]): boolean {
   switch (op.op) {
     case 'range':
       all.push(toRead(op));
@@ -215,7 +237,40 @@ function addAccess(op: Command | Order | KeyOp, all: KeyAccess[]): boolean {
     case 'revokeLease':
       all.push(toUseLease(op.lease));
       return true;
+    default: {
+      const others = otherAccess(op);
+      all.push(...(others ?? []));
+      return others !== null;
+    }
+  }
+}
+
+/** @returns null: the operation needs root */
+function otherAccess(op: Command | Order | KeyOp): readonly Access[] | null {
+  switch (op.op) {
+    case 'grantLease':
+      return [];
+    case 'add':
+      return [toRead, toWrite].map((access) => access({ key: op.key, end: null }));
+    case 'append': {
+      const { key, isZnode } = op.conditions?.claim ?? {};
+      const fence = key ? [toRead({ key, end: null, ...(isZnode && { space: 'znodes' }) })] : [];
+      return [toWrite(named('streams', op.stream)), ...fence];
+    }
+    case 'changeStream':
+      return [toWrite(named('streams', op.stream))];
+    case 'consume':
+      return [...toConsume(op), ...(op.trims ? [toWrite(named('streams', op.stream))] : [])];
+    case 'acknowledge':
+    case 'deleteGroup':
+      return toConsume(op);
+    case 'compactKeys':
+      return [toWrite(action('storage'))];
+    case 'setAlarm':
+      return [toWrite(action('alarms'))];
+    case 'setListings':
+      return [toWrite(action('members'))];
     default:
-      return op.op === 'grantLease';
+      return null;
   }
 }

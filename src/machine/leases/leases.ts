@@ -8,6 +8,7 @@
  * server leads (docs/adr/0025). A lease ends by a log entry, at the same index on every replica.
  */
 
+import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
@@ -23,12 +24,18 @@ import type {
 import { refused } from '../commands/refused.js';
 import { Deadlines, type Timed } from '../deadlines.js';
 import type { Attached, KeyDeletion, LeaseAttachments } from '../keys/key-leases.js';
+import type { SpanSet } from '../keys/key-span.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
 /** One entry ends no further lease once this many keys are deleted. The next entry ends the rest,
  * so that the event loop can run in between. */
 const keysAtOnceMax = 10_000;
+
+/** A check of permissions reads up to this many keys of a lease one by one. */
+const unsortedKeysMax = 32;
+
+type SortedKeys = InstanceType<typeof sortedBTree.default<ByteText, Attached>>;
 
 type Lease = Exclude<LeaseRow, { readonly kind: 'leaseTime' }>;
 
@@ -44,7 +51,7 @@ export interface LeaseState {
 /** The read-only part of the leases. */
 export type LeaseBook = Pick<
   Leases,
-  'size' | 'leaseMillis' | 'hasFresh' | 'nextEndMillis' | 'state' | 'list' | 'freeze'
+  'size' | 'leaseMillis' | 'hasFresh' | 'nextEndMillis' | 'state' | 'isWithin' | 'list' | 'freeze'
 >;
 
 /** Estimated bytes of a lease in V8, without its keys. */
@@ -72,6 +79,8 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   readonly #unused: LeaseId[] = [];
   /** The attached keys of each lease. Leases without keys are not in it. */
   readonly #keys = new Map<LeaseId, Set<Attached>>();
+  /** The same keys in order, for large leases whose permissions were checked. */
+  readonly #sortedKeys = new Map<LeaseId, SortedKeys>();
   #leaseMillis = 0;
   /** The last id that the machine chose. */
   #lastGiven = 0;
@@ -194,13 +203,18 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     const keys = this.#keys.get(id);
     if (keys === undefined) this.#keys.set(id, new Set([key]));
     else keys.add(key);
+    this.#sortedKeys.get(id)?.set(key.key, key);
   }
 
   detach(id: LeaseId, key: Attached): void {
     const keys = this.#keys.get(id);
     assert(keys?.delete(key) === true, 'only a key that hangs on a lease is taken off it');
+    const sorted = this.#sortedKeys.get(id);
+    // A newer version may be attached already.
+    if (sorted?.get(key.key) === key) sorted.delete(key.key);
     if (keys.size > 0) return;
     this.#keys.delete(id);
+    this.#sortedKeys.delete(id);
     if (this.#table.get(id)?.kind === 'keyLease') this.#unused.push(id);
   }
 
@@ -211,6 +225,25 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     const { ttlMillis, endMillis } = lease;
     const keys = this.#keys.get(id) ?? [];
     return { ttlMillis, endMillis, keys: { [Symbol.iterator]: () => namesOf(keys) } };
+  }
+
+  /** Whether all keys of a lease are in the spans. It looks at one key for each span, since every
+   * put and every keepalive of a user asks this. */
+  isWithin(id: LeaseId, spans: Pick<SpanSet, 'spanWith'>): boolean {
+    const keys = this.#keys.get(id);
+    if (keys === undefined) return true;
+    if (keys.size <= unsortedKeysMax) return [...keys].every(({ key }) => spans.spanWith(key));
+    let sorted = this.#sortedKeys.get(id);
+    if (sorted === undefined) {
+      sorted = new sortedBTree.default(Array.from(keys, (one) => [one.key, one]));
+      this.#sortedKeys.set(id, sorted);
+    }
+    for (let key = sorted.minKey(); key !== undefined; ) {
+      const end = spans.spanWith(key)?.end;
+      if (typeof end !== 'string') return end === null;
+      key = sorted.getPairOrNextHigher(end)?.[0];
+    }
+    return true;
   }
 
   /** Ids of leases above `after`, ascending, at most `limit`. @param after 0: from the lowest */

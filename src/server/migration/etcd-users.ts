@@ -29,6 +29,7 @@ import {
 import {
   type AuthState,
   authNameBytesMax,
+  forKeys,
   isPasswordHash,
   isValidRange,
   permissionKeyBytesMax,
@@ -135,7 +136,8 @@ export function authBuckets({
     ]),
     authRoles: sorted(
       Array.from(roles.entries(), ([name, all]) => {
-        return [name, writer.encode(StoredRole, { name, keyPermission: all.map(etcdPermission) })];
+        const keyPermission = forKeys(all).map(etcdPermission);
+        return [name, writer.encode(StoredRole, { name, keyPermission })];
       }),
     ),
     authUsers: sorted(
