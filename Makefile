@@ -320,7 +320,7 @@ screenshots: build ## Take the pictures of the console for the README; FOLDER=DI
 bench-sessions: build ## 10,000 sessions of ZooKeeper's protocol, on Quorate and ZooKeeper; SESSIONS=n
 	@exec $(NODE_TS) test/bench/many-sessions.ts
 
-bench-console: build ## What metrics and readers of the console cost; KEYS CLIENTS ROUNDS SECONDS
+bench-console: build ## The console's first content, and the cost of its readers and of metrics; KEYS CLIENTS ROUNDS SECONDS
 	@exec $(NODE_TS) test/bench/console-cost.ts
 
 compat: build ## Run real clients, Kubernetes, Patroni, Solr, … on Quorate; ONLY=patroni runs one

@@ -1,16 +1,18 @@
 /**
- * What monitoring costs three servers with KEYS keys (1,000,000) and CLIENTS connections of etcd's
- * API (10,000; raise `ulimit -n` above that). Rounds of SECONDS (5) with and without three readers
- * of the console's event stream take turns, ROUNDS (10) of each.
+ * What the console and the metrics cost three servers with KEYS keys (1,000,000) and CLIENTS
+ * connections of etcd's API (10,000; raise `ulimit -n` above that). Rounds of SECONDS (8) with and
+ * without three readers of the console's event stream take turns, ROUNDS (10) of each. It fails if
+ * a goal is missed.
  *
- * Counting cannot be turned off, so its cost is measured by itself, and compared with the CPU time
- * of a request. So is the cost of a scrape, at one in 15 seconds.
+ * The metrics cannot be turned off. So their parts are measured by themselves, and compared with
+ * the CPU time of a request: counting it, timing its syncs and batches, and a scrape every 15 s.
  */
 
 import { get } from 'node:http';
 import { Meters } from '../../src/base/meters.js';
 import * as messages from '../../src/front/etcd/etcd-messages.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
+import { firstContentMillis, startBrowser } from '../console/browser.js';
 import { play } from '../demo/scene.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { medianOf } from './points.js';
@@ -20,34 +22,51 @@ const setting = (name: string, fallback: number): number => Number(process.env[n
 const keyCount = setting('KEYS', 1_000_000);
 const clientCount = setting('CLIENTS', 10_000);
 const rounds = setting('ROUNDS', 10);
-const seconds = setting('SECONDS', 5);
+const seconds = setting('SECONDS', 8);
 
-/** Requests in progress, and scrapes that are measured. */
+/** Requests in progress, scrapes that are measured, and the time between two in production. */
 const lanes = 256;
-const scrapes = 200;
+const scrapes = 100;
+const scrapeSeconds = 15;
 
-const keyOf = (n: number): Buffer => Buffer.from(`bench/${n % 1000}/${n % keyCount}`);
+const batchCounts = 'quorate_(?:log_sync|apply)_duration_seconds_count';
+
+const keyOf = (n: number): Buffer => Buffer.from(`bench/${(n % keyCount) % 1000}/${n % keyCount}`);
 const value = new Uint8Array(100);
 
 await play(1_800_000 + 2 * rounds * seconds * 1000, async (scene) => {
+  const say = (line: string): void => scene.reporter.say(line);
+  const missed: string[] = [];
+  const goal = (line: string, isMet: boolean): void => {
+    say(line);
+    if (!isMet) missed.push(line);
+  };
   const servers = scene.servers(['--stabilisation', '200']);
   for (const name of ['server1', 'server2', 'server3']) await servers.add(name);
   await servers.untilVoters(3);
   const addresses = servers.all.map(({ address }) => address);
   const cpu = (): number => cpuSeconds(servers.all.map(({ pid }) => pid as number)) ?? Number.NaN;
   const writer = await servers.client({ timeoutMillis: 60_000 });
-  for (let first = 0; first < keyCount; first += 4000) {
-    const length = Math.min(4000, keyCount - first);
-    await Promise.all(Array.from({ length }, (_, n) => writer.put(keyOf(first + n), value)));
+  await inGroups(keyCount, 4000, (n) => writer.put(keyOf(n), value));
+
+  const browser = await startBrowser();
+  if (browser !== null) {
+    scene.atEnd(() => browser.close());
+    const times: number[] = [];
+    while (times.length < 5) times.push(await firstContentMillis(browser, addresses[0]!));
+    await browser.close();
+    const [median, all] = [Math.round(medianOf(times)), times.map(Math.round).join(', ')];
+    goal(`first content with an empty cache: ${median} ms (${all}); goal: 300 ms`, median < 300);
   }
+
   const clients: EtcdClient[] = [];
   scene.atEnd(async () => {
     for (const client of clients) client.close();
   });
-  while (clients.length < clientCount) {
-    const client = new EtcdClient(addresses[clients.length % 3] as string);
-    await request(client, clients.push(client));
-  }
+  await inGroups(clientCount, 30, (n) => {
+    clients[n] = new EtcdClient(addresses[n % 3] as string);
+    return request(clients[n], n);
+  });
 
   let sent = 0;
   /** Microseconds of the servers' CPU time for each request. */
@@ -62,6 +81,7 @@ await play(1_800_000 + 2 * rounds * seconds * 1000, async (scene) => {
     for (const stop of stops) stop();
     return micros;
   };
+  const batchesBefore = await total(addresses, batchCounts);
   await round(addresses);
   const [without, watched]: [number[], number[]] = [[], []];
   for (let n = 0; n < 2 * rounds; n++) {
@@ -70,18 +90,37 @@ await play(1_800_000 + 2 * rounds * seconds * 1000, async (scene) => {
     else watched.push(await round(addresses));
   }
   const plain = medianOf(without);
+  const perSecond = sent / (2 * rounds + 1) / seconds;
+  const keys = (await total(addresses, 'quorate_keys')) / 3;
+  const load = `${keys} keys, ${await total(addresses, 'quorate_clients')} clients`;
+  say(`${load}: ${Math.round(perSecond)} requests a second, ${plain.toFixed(1)} µs of CPU each`);
   const more = watched.map((micros, at) => micros / (without[at] as number) - 1);
-  const say = (line: string): void => scene.reporter.say(line);
-  say(`${keyCount} keys, ${clientCount} clients: ${plain.toFixed(1)} µs of CPU for each request`);
-  const range = `${percent(Math.min(...more))} to ${percent(Math.max(...more))}`;
-  say(`three readers of the event stream: ${percent(medianOf(more))} more (rounds: ${range})`);
-  const counting = countingMicros();
-  say(`counting a request: ${counting.toFixed(3)} µs, which is ${percent(counting / plain)}`);
+  say(`with three readers of the event stream, each round: ${more.map(percent).join(', ')}`);
+  goal(`the readers cost ${percent(medianOf(more))}; goal: 3 %`, medianOf(more) <= 0.03);
+
+  const batches = ((await total(addresses, batchCounts)) - batchesBefore) / sent;
   const before = cpu();
-  for (let n = 0; n < scrapes; n++) await (await fetch(`http://${addresses[0]}/metrics`)).text();
-  const each = (cpu() - before) / scrapes;
-  say(`a scrape: at most ${(each * 1000).toFixed(1)} ms, which is ${percent(each / 15)} of a core`);
+  for (let n = 0; n < scrapes; n++) await pageOf(addresses[n % 3] as string);
+  const scrapeMicros = ((cpu() - before) * 1e6) / scrapes;
+  const parts = [
+    countingMicros(perSecond),
+    batches * timingMicros(),
+    (3 * scrapeMicros) / scrapeSeconds / perSecond,
+  ];
+  const [counting, timing, scraping] = parts.map((micros) => `${micros.toFixed(3)} µs`);
+  say(`metrics of a request: counting ${counting}, batches ${timing}, scrapes ${scraping}`);
+  const share = parts.reduce((sum, micros) => sum + micros) / plain;
+  goal(`the metrics cost ${percent(share)}; goal: 1 %`, share < 0.01);
+  if (missed.length > 0) throw new Error(`missed: ${missed.join('; ')}`);
 });
+
+/** Does some work for the numbers below `count`, for `size` of them at a time. */
+async function inGroups(count: number, size: number, work: (n: number) => Promise<unknown>) {
+  for (let first = 0; first < count; first += size) {
+    const length = Math.min(size, count - first);
+    await Promise.all(Array.from({ length }, (_, n) => work(first + n)));
+  }
+}
 
 /** Every other request writes. */
 async function request(client: EtcdClient, n: number): Promise<void> {
@@ -92,29 +131,57 @@ async function request(client: EtcdClient, n: number): Promise<void> {
   if (code !== 0) throw new Error(`a request has failed: ${code} ${error}`);
 }
 
-/** Reads the stream of a server, until the returned function is called. */
+/** Reads the stream of a server, until the returned function is called. That throws if the stream
+ * has ended before. */
 function readEvents(address: string): Promise<() => void> {
   return new Promise((resolve, reject) => {
     get(`http://${address}/console/events`, { agent: false }, (response) => {
       if (response.statusCode !== 200) reject(new Error(`status ${response.statusCode}`));
-      response.on('error', () => undefined).once('data', () => resolve(() => response.destroy()));
+      const stop = (): void => {
+        if (response.closed) throw new Error('an event stream has ended early');
+        response.destroy();
+      };
+      response.on('error', () => undefined).once('data', () => resolve(stop));
     }).on('error', reject);
   });
 }
 
+async function pageOf(address: string): Promise<string> {
+  return (await fetch(`http://${address}/metrics`)).text();
+}
+
+/** The sum of the metrics whose names match a pattern, over all servers. */
+async function total(addresses: readonly string[], names: string): Promise<number> {
+  const text = (await Promise.all(addresses.map(pageOf))).join('\n');
+  const lines = [...text.matchAll(new RegExp(`^${names} (.*)`, 'gm'))];
+  if (lines.length === 0) throw new Error(`there is no metric ${names}`);
+  return lines.reduce((sum, [, number]) => sum + Number(number), 0);
+}
+
 /** The CPU time that a meter takes for one request. The clock is slowed, so that as many requests
- * are timed as at 10,000 a second. */
-function countingMicros(): number {
-  let n = 0;
-  const monotonicMillis = (): number => n / 10 + nodeClock.monotonicMillis() / 1e9;
+ * are timed as in the rounds, where three servers and two methods share them. */
+function countingMicros(perSecond: number): number {
+  let millis = 0;
+  const monotonicMillis = (): number => millis + nodeClock.monotonicMillis() / 1e9;
   const meterOf = new Meters({ monotonicMillis }).protocol('native');
-  const before = process.cpuUsage();
-  for (; n < 5e6; n++) {
+  return microsOf(() => {
+    millis += 6000 / perSecond;
     const meter = meterOf('write');
     meter.end(meter.begin(), null);
-  }
+  });
+}
+
+/** The CPU time to time a sync or a batch. */
+function timingMicros(): number {
+  const { syncs } = new Meters(nodeClock);
+  return microsOf(() => syncs.add(-nodeClock.monotonicMillis() + nodeClock.monotonicMillis()));
+}
+
+function microsOf(work: () => void): number {
+  const [count, before] = [2e6, process.cpuUsage()];
+  for (let n = 0; n < count; n++) work();
   const { user, system } = process.cpuUsage(before);
-  return (user + system) / n;
+  return (user + system) / count;
 }
 
 function percent(share: number): string {
