@@ -2,9 +2,20 @@
  * Attacks on the console's HTTP interface. docs/security.md lists them.
  */
 
+import { once } from 'node:events';
+import { createConnection } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
+import { Args } from '../../src/front/console/args.js';
+import type { Context } from '../../src/front/console/context.js';
+import {
+  EventStreams,
+  type Reader,
+  unsentBytesMax,
+} from '../../src/front/console/event-streams.js';
+import { type Browsable, keyQuestions } from '../../src/front/console/key-questions.js';
+import type { Failure } from '../../src/front/console/messages.js';
 import { Tickets } from '../../src/front/console/tickets.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { newSecretText } from '../../src/transport/gate/network-secret.js';
@@ -146,6 +157,7 @@ test('the ACL of a znode hides its data and its children', async () => {
   await zk.call({ op: 'create', path: '/open', data: 'needle' });
   await zk.call({ op: 'create', path: '/closed', data: 'needle', acl });
   await zk.call({ op: 'create', path: '/closed/needle' });
+  await zk.call({ op: 'create', path: '/closed/needle/below' });
   zk.close();
   const space = 'znodes';
   const { rows } = await stage.ask('search', { space, text: 'needle', from: '' });
@@ -157,6 +169,65 @@ test('the ACL of a znode hides its data and its children', async () => {
     await stage.status('/console/ask/folder', { space, prefix: '/closed/', from: '' }),
     403,
   );
+});
+
+test('a search that is out of time does not name a hidden znode as its next place', async () => {
+  let now = 0;
+  const clock = { ...nodeClock, monotonicMillis: () => (now += 60) };
+  const places = [...Array.from({ length: 999 }, (_, at) => `hidden/${1000 + at}`), 'open', 'z'];
+  const walk: Browsable['walk'] = (_, from, take) => {
+    const shown = (place: string): string => (place.startsWith('hidden') ? '' : place);
+    places.every((place) => place < from || take(place, shown(place), new Uint8Array(0)));
+  };
+  const { search } = keyQuestions({ walk } as Browsable);
+  const args = new Args({ space: 'znodes', text: 'x', from: '' });
+  assert.is((await search.answer(args, { clock } as Context)).next, 'open\0');
+});
+
+test('readers that read nothing hold a limited number of bytes', async () => {
+  const streams = new EventStreams(nodeClock, (error) => error as Failure);
+  const responses: { writableLength: number }[] = [];
+  /** The bytes that wait after more readers have asked for a hundred answers of this size. */
+  const unsentAfter = async (readers: number, bytes: number): Promise<number> => {
+    const followed = Array(100).fill([{ answer: () => 'x'.repeat(bytes) }]);
+    for (let count = 0; count < readers; count++) {
+      const response = {
+        req: { socket: { once: () => {} } },
+        writableLength: 0,
+        write: ({ length }: Buffer) => (response.writableLength += length),
+        end: () => {},
+        destroy: () => (response.writableLength = 0),
+      };
+      responses.push(response);
+      const access = { isAdmitted: () => true, contextFor: () => ({}) };
+      streams.add({ response, followed, ...access } as unknown as Reader);
+      await new Promise(setImmediate);
+    }
+    return responses.reduce((sum, { writableLength }) => sum + writableLength, 0);
+  };
+  const [ofOne, ofMany] = [await unsentAfter(1, 600_000), await unsentAfter(10, 8e6)];
+  const { size } = streams;
+  streams.stop();
+  assert.ok(ofOne > 600_000 && ofOne < 1_300_000, `one reader: ${ofOne}`);
+  assert.ok(ofMany > 8e6 && ofMany <= unsentBytesMax, `all readers: ${ofMany}`);
+  assert.is(size, 9, 'two of the slowest have lost their streams');
+});
+
+test('answers that are not read count as work in progress, until their client leaves', async () => {
+  await using stage = await ConsoleStage.start();
+  const { revision } = await stage.client.put('large', new Uint8Array(1_000_000));
+  const body = JSON.stringify({ space: 'keys', key: 'large', revision });
+  const headers = `host: localhost\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
+  const socket = createConnection(Number(stage.address.split(':')[1]), '127.0.0.1');
+  // An answer has 6 MB, which is more than the system's buffers take.
+  socket.write(`POST /console/ask/value HTTP/1.1\r\n${headers}\r\n\r\n${body}`.repeat(16));
+  await once(socket, 'readable');
+  assert.is(await stage.status('/console/ask/policy', {}), 429);
+  socket.destroy();
+  // All of them are free again.
+  await stage.status('/');
+  const all = Array.from({ length: 16 }, () => stage.status('/console/ask/policy', {}));
+  assert.equal(await Promise.all(all), Array(16).fill(200));
 });
 
 test.run();

@@ -145,8 +145,13 @@ test('a followed answer with very long keys is an error, and does not end the se
   const streams = new EventStreams(nodeClock, (error) => error as Failure);
   const answer = () => new Array(200).fill('\0'.repeat(1024 * 1024));
   const event = await new Promise<string>((resolve) => {
-    const write = (text: string) => text.startsWith('data:') && resolve(text);
-    const response = { req: { socket: { once: () => {} } }, write, end: () => {} };
+    const write = (bytes: Buffer) => String(bytes).startsWith('data:') && resolve(String(bytes));
+    const response = {
+      req: { socket: { once: () => {} } },
+      writableLength: 0,
+      write,
+      end: () => {},
+    };
     const access = { isAdmitted: () => true, contextFor: () => ({}) };
     streams.add({ response, followed: [[{ answer }]], ...access } as unknown as Reader);
   });

@@ -29,7 +29,15 @@ import { keyQuestions } from './key-questions.js';
 import { leaseQuestions } from './lease-questions.js';
 import { LoadHistory, sampleMillis } from './load-history.js';
 import type { Failure, Followed } from './messages.js';
-import { jsonOf, type PageFile, respond, sendFailure, sendFile, sendJson } from './responses.js';
+import {
+  jsonOf,
+  type PageFile,
+  respond,
+  sendFailure,
+  sendFile,
+  sendJson,
+  untilSent,
+} from './responses.js';
 import { streamQuestions } from './stream-questions.js';
 import { Tickets } from './tickets.js';
 import type { Timeline } from './timeline.js';
@@ -40,7 +48,7 @@ import { znodeSpace } from './znode-space.js';
 const linkMillis = 5 * 60_000;
 const sessionMillis = 12 * 3_600_000;
 
-/** Most questions and actions in progress, and most questions in one event stream. */
+/** Most questions and actions whose answer is not sent, and most questions in an event stream. */
 const busyMax = 16;
 const followedMax = 100;
 
@@ -206,6 +214,7 @@ export class ConsoleFront implements Front {
     this.#busy += 1;
     try {
       sendJson(response, await (kind === 'do' ? this.#act(visit, name) : this.#ask(visit, name)));
+      await untilSent(response);
     } finally {
       this.#busy -= 1;
     }

@@ -3,9 +3,11 @@
  * event whenever one of them has changed. Source: HTML standard, "Server-sent events".
  *
  * Invariants: without a reader nothing runs. A reader gets an answer only if it may see it at that
- * moment. Nothing is queued for a slow reader: it gets the newest answer when it reads again.
+ * moment. Little is queued for a slow reader: it gets the newest answer when it reads again. The
+ * queues of all readers together have a limit.
  */
 
+import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Args } from './args.js';
@@ -16,6 +18,12 @@ import { Slices } from './slices.js';
 
 /** Most open streams. */
 export const readersMax = 32;
+
+/** A reader for whom more bytes wait gets no further events for now. */
+const unsentBytesPause = 1024 * 1024;
+
+/** Most bytes that wait for all readers. The largest event fits: see `jsonText`. */
+export const unsentBytesMax = 64 * 1024 * 1024;
 
 /** The time between two looks at the answers, milliseconds. It grows with the work of the last
  * look, so that the console takes about one part in `restFactor` of the server's time. */
@@ -38,7 +46,7 @@ interface Following {
   readonly reader: Reader;
   readonly at: number;
   stamp: unknown;
-  /** The last event. */
+  /** The hash of the last event. */
   sent: string;
   isBusy: boolean;
   /** An answer that took long is not renewed before this time, monotonic milliseconds. */
@@ -87,7 +95,9 @@ export class EventStreams {
 
   #end(reader: Reader): void {
     this.#readers.delete(reader);
-    reader.response.end();
+    // An end would keep the bytes that wait, and they would not count any more.
+    if (unsentBytes(reader) > 0) reader.response.destroy();
+    else reader.response.end();
   }
 
   #lookLater(): void {
@@ -116,7 +126,7 @@ export class EventStreams {
   }
 
   #isReady(reader: Reader): boolean {
-    return this.#readers.has(reader) && !reader.response.writableNeedDrain;
+    return this.#readers.has(reader) && unsentBytes(reader) < unsentBytesPause;
   }
 
   async #renew(following: Following): Promise<void> {
@@ -132,7 +142,9 @@ export class EventStreams {
       if (stamp !== undefined && stamp === following.stamp) return;
       const answer = question.answer(args, context);
       this.#workMillis += this.#clock.monotonicMillis() - begunAt;
-      update = jsonText({ at, value: await answer });
+      const value = await answer;
+      if (!this.#isReady(reader)) return;
+      update = jsonText({ at, value });
       // The access may have ended during the wait.
       reader.contextFor(question);
       following.stamp = stamp;
@@ -144,8 +156,25 @@ export class EventStreams {
     } finally {
       following.isBusy = false;
     }
-    const event = `data: ${update}\n\n`;
-    if (event !== following.sent && this.#readers.has(reader)) reader.response.write(event);
-    following.sent = event;
+    const event = Buffer.from(`data: ${update}\n\n`);
+    const hash = createHash('sha256').update(event).digest('base64');
+    if (hash === following.sent) return;
+    following.sent = hash;
+    this.#makeRoom(event.length);
+    if (this.#readers.has(reader)) reader.response.write(event);
   }
+
+  /** Ends the streams of the slowest readers, until that many more bytes fit. */
+  #makeRoom(bytes: number): void {
+    const readers = [...this.#readers.keys()].sort((a, b) => unsentBytes(a) - unsentBytes(b));
+    let total = bytes;
+    for (const reader of readers) {
+      total += unsentBytes(reader);
+      if (total > unsentBytesMax) this.#end(reader);
+    }
+  }
+}
+
+function unsentBytes({ response }: Reader): number {
+  return response.writableLength;
 }

@@ -147,17 +147,22 @@ async function search(space: Browsable, context: Context, text: string, from: st
   const rows: Hit[] = [];
   let scanned = 0;
   let next: string | null = from;
-  while (next !== null && rows.length < rowsMax && slices.elapsedMillis < searchMillis) {
+  // A hit, a count or `next` would tell a visitor the path of a hidden znode.
+  let isHidden = false;
+  const isEnough = (): boolean => rows.length === rowsMax || slices.elapsedMillis >= searchMillis;
+  while (next !== null && (isHidden || !isEnough())) {
     await slices.pause();
     const start: string = next;
+    const isLate = isEnough();
     next = null;
     space.walk(context, start, (place, key, value) => {
-      // A hit or a count would let a visitor find the path of a hidden znode.
-      const isHidden = key === '';
+      isHidden = key === '';
       if (!isHidden) scanned += 1;
       const hit = isHidden ? null : hitOf(key, value, wanted);
       if (hit !== null) rows.push(hit);
-      if (slices.did(value.length) || rows.length === rowsMax) next = `${place}\0`;
+      // After the time is up, the first key that the visitor may see ends this part.
+      const isLast = !isHidden && (isLate || rows.length === rowsMax);
+      if (slices.did(value.length) || isLast) next = `${place}\0`;
       return next === null;
     });
   }

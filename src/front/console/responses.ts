@@ -78,6 +78,20 @@ export function sendJson(response: ServerResponse, value: unknown, status = 200)
   response.end(body);
 }
 
+/** Resolves when a response that has ended needs no memory any more. */
+export function untilSent(response: ServerResponse): Promise<void> {
+  // A response that waits behind another one on its connection gets no event when that closes.
+  const { socket } = response.req;
+  return new Promise((resolve) => {
+    if (socket.destroyed) return resolve();
+    socket.once('close', resolve);
+    response.once('finish', () => {
+      socket.off('close', resolve);
+      resolve();
+    });
+  });
+}
+
 /** Sends an error, or cuts off a response that has begun. */
 export function sendFailure(response: ServerResponse, failure: Failure): void {
   if (response.headersSent) response.destroy();

@@ -2,7 +2,8 @@
  * Shows ZooKeeper's tree in the console, like the keys. A znode has no history, and the console
  * does not change znodes.
  *
- * Invariant: a visitor who is not signed in sees only what the ACLs show to `world:anyone`.
+ * Invariant: a visitor who is not signed in sees only what the ACLs show to `world:anyone`. A
+ * search finds only the names that they could list.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -69,8 +70,21 @@ export const znodeSpace: Browsable = {
 
   walk: (context, from, take) => {
     const { tree } = context.replica.znodes ?? {};
+    const known = new Map<string, boolean>();
+    /** Whether the visitor could get to the children of a node by listing, from the root on. */
+    const mayList = (path: string): boolean => {
+      const unknown: string[] = [];
+      let at = path;
+      for (; !known.has(at) && unknown.at(-1) !== '/'; at = parentOf(at)) unknown.push(at);
+      let isOpen = known.get(at) ?? true;
+      for (const one of unknown.reverse()) {
+        isOpen &&= mayRead(context, tree?.find(one) as Znode);
+        known.set(one, isOpen);
+      }
+      return isOpen;
+    };
     tree?.ascend(from, (node) => {
-      const isListed = mayRead(context, tree.find(parentOf(node.path)) ?? node);
+      const isListed = context.isSignedIn || mayList(parentOf(node.path));
       // The others are passed too, without anything to find, so that the search can pause.
       if (!isListed || !mayRead(context, node)) return take(node.key, '', noData);
       return take(node.key, bytesOf(node.path), node.data ?? noData);
