@@ -175,8 +175,16 @@ const table = [
     files: ['(?!client/|cli/|index\\.ts)'],
     node: ['[a-z0-9_/]+'],
     // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
-    // peculiar: docs/adr/0076.
-    packages: ['@peculiar/asn1-[^/]+', 'pino', 'pino-pretty', 'yaml', 'it-pipe', 'sorted-btree'],
+    // peculiar: docs/adr/0076. opentelemetry: docs/adr/0093.
+    packages: [
+      '@opentelemetry/[^/]+',
+      '@peculiar/asn1-[^/]+',
+      'pino',
+      'pino-pretty',
+      'yaml',
+      'it-pipe',
+      'sorted-btree',
+    ],
   },
   {
     name: 'cli',

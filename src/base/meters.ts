@@ -1,11 +1,12 @@
 /**
  * What a server counts and times while it works. The metrics and the console read it.
  *
- * Invariant: a request costs a few additions. Nothing here allocates memory or builds a text for
- * one, and under load only a sample of the requests reads the clock.
+ * Invariant: a request costs a few additions. Unless traces are on, nothing here allocates memory
+ * or builds a text for one, and under load only a sample of the requests reads the clock.
  */
 
 import type { Clock } from './clock.js';
+import type { MethodName, RequestTrace, Tracer } from './tracer.js';
 
 /** The upper bounds of the buckets, milliseconds: 0.125 to 8192. They include those of etcd. */
 export const bucketBoundsMillis: readonly number[] = Array.from(
@@ -35,15 +36,10 @@ const sampleEvery = 16;
 /** A request that is not timed. */
 const untimed = -1;
 
-/** The names of a method, as the labels of its metrics. */
-export interface MethodName {
-  /** `grpc` includes its JSON form. */
-  readonly protocol: 'grpc' | 'native' | 'zookeeper';
-  readonly service: string;
-  readonly method: string;
-  /** gRPC's names. The duration of a stream is not measured. */
-  readonly type: 'unary' | 'server_stream' | 'bidi_stream';
-}
+const noHeaders: readonly string[] = [];
+
+/** What the end of a request needs from its beginning. */
+export type Begun = number | RequestTrace;
 
 /** The requests of one method. */
 export class RequestMeter {
@@ -55,19 +51,23 @@ export class RequestMeter {
   /** A request that was not timed counts as long as the last one that was. */
   readonly durations = new Histogram();
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
+  readonly #tracer: Tracer | undefined;
   #skip = 0;
   #timed = 0;
   #secondEndsAt = 0;
   #lastMillis = 0;
 
-  constructor(name: MethodName, clock: Pick<Clock, 'monotonicMillis'>) {
+  constructor(name: MethodName, clock: Pick<Clock, 'monotonicMillis'>, tracer?: Tracer) {
     this.name = name;
+    this.#tracer = tracer;
     this.#clock = clock;
   }
 
-  /** A request begins. @returns what `end` needs */
-  begin(): number {
+  /** A request begins. @param headers see `Tracer.begin` */
+  begin(headers = noHeaders): Begun {
     this.started += 1;
+    const trace = this.#tracer?.begin(this.name, headers);
+    if (trace) return trace;
     if (this.#skip > 0) {
       this.#skip -= 1;
       return untimed;
@@ -83,11 +83,13 @@ export class RequestMeter {
   }
 
   /** A request has ended. @param error one of a fixed set of names; null: it succeeded */
-  end(begun: number, error: string | null): void {
+  end(begun: Begun, error: string | null): void {
     if (error === null) this.succeeded += 1;
     else this.failed.set(error, (this.failed.get(error) ?? 0) + 1);
+    const begunAt = typeof begun === 'number' ? begun : begun.begunAt;
+    if (typeof begun !== 'number') begun.end(error);
     if (this.name.type !== 'unary') return;
-    if (begun !== untimed) this.#lastMillis = this.#clock.monotonicMillis() - begun;
+    if (begunAt !== untimed) this.#lastMillis = this.#clock.monotonicMillis() - begunAt;
     this.durations.add(this.#lastMillis);
   }
 }
@@ -104,10 +106,13 @@ export class Meters {
   /** Of messages between servers, without framing and encryption. */
   peerBytesSent = 0;
   peerBytesReceived = 0;
+  /** Undefined: traces are off. */
+  readonly tracer: Tracer | undefined;
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   readonly #methods = new Map<string, RequestMeter>();
 
-  constructor(clock: Pick<Clock, 'monotonicMillis'>) {
+  constructor(clock: Pick<Clock, 'monotonicMillis'>, tracer?: Tracer) {
+    this.tracer = tracer;
     this.#clock = clock;
   }
 
@@ -118,7 +123,7 @@ export class Meters {
   /** The meter of a method. Keep it, instead of asking for each request. */
   method(name: MethodName): RequestMeter {
     const key = `${name.protocol} ${name.service} ${name.method}`;
-    const meter = this.#methods.get(key) ?? new RequestMeter(name, this.#clock);
+    const meter = this.#methods.get(key) ?? new RequestMeter(name, this.#clock, this.tracer);
     this.#methods.set(key, meter);
     return meter;
   }

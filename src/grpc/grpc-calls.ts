@@ -7,7 +7,7 @@
  */
 
 import { joinBytes, lengthOf } from '../base/join-bytes.js';
-import type { RequestMeter } from '../base/meters.js';
+import type { Begun, RequestMeter } from '../base/meters.js';
 import { type HeaderList, headerOf } from '../http2/hpack.js';
 import type { Http2Stream, RequestReceiver } from '../http2/http2-connection.js';
 import {
@@ -81,7 +81,7 @@ class GrpcCall<R> implements Call<R> {
   readonly #writer: ProtobufWriter;
   /** Null: the call is not counted, or not any more. */
   #meter: RequestMeter | null = null;
-  #begun = 0;
+  #begun: Begun = 0;
   #hasHeaders = false;
   #hasStatus = false;
   #isPaused = false;
@@ -120,9 +120,9 @@ class GrpcCall<R> implements Call<R> {
   }
 
   /** Counts the start of the call. */
-  countIn(meter: RequestMeter): void {
+  countIn(meter: RequestMeter, headers: HeaderList): void {
     this.#meter = meter;
-    this.#begun = meter.begin();
+    this.#begun = meter.begin(headers);
   }
 
   /** Counts the end of the call, once. */
@@ -291,7 +291,7 @@ export class GrpcCalls {
     headers: HeaderList,
     isLast: boolean,
   ): RequestReceiver {
-    if (method.meter !== undefined) call.countIn(method.meter);
+    if (method.meter !== undefined) call.countIn(method.meter, headers);
     const timeout = timeoutOf(headers);
     call.token = headerOf(headers, 'token') ?? headerOf(headers, 'authorization');
     const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);

@@ -181,7 +181,13 @@ export class Member {
       timeMillis: machine.timeMillis,
     });
     const { core } = this;
-    this.#driver = new Driver(options.tickMillis, { core, store, clock, events: this.#events() });
+    const ports = { clock, tracer: deps.meters?.tracer };
+    this.#driver = new Driver(options.tickMillis, {
+      core,
+      store,
+      ...ports,
+      events: this.#events(),
+    });
     const driver = this.#driver;
     this.#roundTrips = new RoundTripTracker(options.tickMillis, { ...deps, driver });
     this.requests = this.#makeRequests();
@@ -190,7 +196,7 @@ export class Member {
     this.#keepalives = new Keepalives({ clock, requests });
     this.leaseManager = new LeaseManager({ clock, requests, machine });
     const limits = { reach: () => this.alarm.reach, noLeader: () => this.noLeader() };
-    this.reads = new Reads(machine.appliedIndex, { driver, clock, refs, ...limits });
+    this.reads = new Reads(machine.appliedIndex, { driver, refs, ...ports, ...limits });
     this.records = new RecordReader({ machine, core, store });
     this.membership = this.#makeMembership(newest.configuration);
     const parts = { core, membership: this.membership, requests, machine, store, gossip };

@@ -461,8 +461,11 @@ export class Replica implements ReplicaApi, UsageSource {
     if (!serving.ok) return answer(serving);
     this.#hasServed = true;
     serving.value.execute(command, (outcome) => {
-      if (!outcome.ok && this.#deps.meters) this.#deps.meters.failedProposals += 1;
+      const { meters } = this.#deps;
+      if (outcome.ok) meters?.tracer?.replying(outcome.entry.index);
+      else if (meters) meters.failedProposals += 1;
       answer(outcome);
+      if (outcome.ok) meters?.tracer?.idle();
     });
   }
 

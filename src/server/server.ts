@@ -46,6 +46,7 @@ import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
 import { stateBounds } from './state-bounds.js';
 import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
+import { tracesOf } from './traces/trace-settings.js';
 import { readSaslUsers } from './zookeeper-settings.js';
 
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
@@ -112,7 +113,8 @@ export async function startServer(
   const surroundings = { ...around, log: timeline.tee(around.log) };
   const certificates = await certificatesOf(config, surroundings.log);
   const saslUsers = readSaslUsers(config);
-  const meters = new Meters(nodeClock);
+  const traces = await tracesOf(config, surroundings.log);
+  const meters = new Meters(nodeClock, traces?.tracer);
   const folder = await openDataFolder(
     {
       path: config.data,
@@ -148,6 +150,7 @@ export async function startServer(
       backups?.stop();
       await http.close();
       await folder.close();
+      await traces?.stop();
     },
     fatal: surroundings.fatal,
     dialer: (door) => {

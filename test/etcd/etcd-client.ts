@@ -26,6 +26,7 @@ export interface OpenCall<Q, T> {
 export class EtcdClient {
   /** Sent with each call. */
   token: string | undefined;
+  headers: Readonly<Record<string, string>> = {};
   readonly #session: http2.ClientHttp2Session;
   readonly #writer = new ProtobufWriter();
 
@@ -65,6 +66,7 @@ export class EtcdClient {
       ':path': `/${name}.${method}`,
       'content-type': 'application/grpc',
       te: 'trailers',
+      ...this.headers,
       ...(this.token !== undefined && { token: this.token }),
     });
     const messages: MessageOf<R>[] = [];

@@ -173,7 +173,7 @@ class JsonCall implements Call<never> {
     this.#response = response;
     this.#method = method;
     this.#style = style;
-    const begun = method.meter?.begin() ?? 0;
+    const begun = method.meter?.begin(request.rawHeaders) ?? 0;
     this.#counted = (code) => {
       this.#counted = null;
       method.meter?.end(begun, errorName(code));

@@ -12,7 +12,7 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
-import type { RequestMeter } from '../../base/meters.js';
+import type { Begun, RequestMeter } from '../../base/meters.js';
 import { Queue } from '../../base/queue.js';
 import {
   type Identity,
@@ -113,7 +113,7 @@ interface Open {
   readonly bytes: number;
   readonly cameAt: number;
   readonly meter: RequestMeter;
-  readonly begun: number;
+  readonly begun: Begun;
 }
 
 /** `ending`: no more requests are read, and it closes after the last reply. */

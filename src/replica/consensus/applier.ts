@@ -67,6 +67,7 @@ export class Applier {
   applyUpTo(index: Index): void {
     assert(index >= this.#target, 'the commit index never falls');
     this.#target = index;
+    this.#deps.meters?.tracer?.committed(index);
     if (!this.#busy) this.#slice();
   }
 
@@ -115,8 +116,11 @@ export class Applier {
 
   /** Returns false when the server had to stop. */
   #applyAll(entries: readonly Entry[]): boolean {
+    const tracer = this.#deps.meters?.tracer;
     for (const entry of entries) {
+      tracer?.applying(entry.index);
       const reply = this.#apply(entry);
+      tracer?.idle();
       if (reply === 'halted') return false;
       this.#deps.listener.applied(entry, reply);
     }

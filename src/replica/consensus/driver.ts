@@ -10,6 +10,7 @@
 import { assert, unreachable } from '../../base/assert.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
+import type { Tracer } from '../../base/tracer.js';
 import type { Usage } from '../../base/usage.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Effect, Role } from '../../raft/effects.js';
@@ -60,6 +61,7 @@ export interface DriverDeps {
   readonly store: LogStore;
   readonly clock: Clock;
   readonly events: DriverEvents;
+  readonly tracer?: Tracer | undefined;
 }
 
 /** Runs one core over one log. */
@@ -70,6 +72,7 @@ export class Driver {
   readonly #store: LogStore;
   readonly #clock: Clock;
   readonly #events: DriverEvents;
+  readonly #tracer: Tracer | undefined;
   readonly #tickMillis: number;
   #facts: Input[] = [];
   #messages: Message[] = [];
@@ -92,6 +95,7 @@ export class Driver {
     this.#store = deps.store;
     this.#clock = deps.clock;
     this.#events = deps.events;
+    this.#tracer = deps.tracer;
   }
 
   /** How many messages wait for the disk. */
@@ -273,10 +277,12 @@ export class Driver {
     const { truncateFrom, hardState, entries, lastIndex, lastTerm } = effect;
     this.#issued += 1;
     const number = this.#issued;
+    const written = this.#tracer?.writing(lastIndex, entries.length);
     this.#store.append({ truncateFrom, hardState, entries }, () => {
       if (this.#stopped) return;
       assert(number === this.#durable + 1, 'persists end in the order in which they began');
       this.#durable = number;
+      written?.();
       this.durableTerm = hardState?.term ?? this.durableTerm;
       this.#release();
       this.#fact({ type: 'persisted', index: lastIndex, term: lastTerm });

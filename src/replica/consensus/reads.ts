@@ -9,6 +9,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { Tracer } from '../../base/tracer.js';
 import type { Index } from '../../raft/types.js';
 import type { Driver, Refs, RefusedRequest } from './driver.js';
 
@@ -31,6 +32,7 @@ export interface ReadsDeps {
   readonly reach: () => Index;
   /** The error for requests that waited for a leader in vain. */
   readonly noLeader: () => ErrorInfo;
+  readonly tracer?: Tracer | undefined;
 }
 
 /** Called with null when the read may proceed, else with the reason why not. */
@@ -167,9 +169,11 @@ export class Reads {
 
   // ---- internals ----
 
-  #reached({ askedAt, waiting }: Applying): void {
+  #reached({ index, askedAt, waiting }: Applying): void {
     this.#freshAt = Math.max(this.#freshAt, askedAt);
+    this.#deps.tracer?.reading(index, askedAt);
     open(waiting, null);
+    this.#deps.tracer?.idle();
   }
 
   #gather(waiting: Waiting): void {

@@ -10,6 +10,7 @@ import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { type ConfigResult, type RawConfig, readConfig, type ServerConfig } from '../config.js';
 import { type Server, type StartedServer, startServer } from '../server.js';
+import { wantsTraces } from '../traces/trace-settings.js';
 import { exposureWarning } from './exposure.js';
 import { keepHeapSpace } from './heap-growth.js';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
@@ -71,7 +72,8 @@ export async function runServer(
   announce(server, config, log);
   tellSystemd(log);
   await server.ended;
-  return isTerminalGone() ? quit(log, 0) : 0;
+  // The exporter of traces may still wait for a collector that does not answer.
+  return isTerminalGone() || wantsTraces() ? quit(log, 0) : 0;
 }
 
 /** The settings that SIGHUP can change. */

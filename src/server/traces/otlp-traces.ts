@@ -1,0 +1,86 @@
+/**
+ * Connects OpenTelemetry's library to a server. The library reads its variables `OTEL_*` itself.
+ *
+ * Invariants: nothing is registered globally, so a program that embeds a server keeps its own
+ * traces. A collector that fails delays no request, and the server's stop only by a second.
+ */
+
+import { OTLPTraceExporter as JsonExporter } from '@opentelemetry/exporter-trace-otlp-http';
+import { OTLPTraceExporter as ProtobufExporter } from '@opentelemetry/exporter-trace-otlp-proto';
+import {
+  defaultResource,
+  detectResources,
+  envDetector,
+  resourceFromAttributes,
+} from '@opentelemetry/resources';
+import {
+  BasicTracerProvider,
+  BatchSpanProcessor,
+  type SpanExporter,
+} from '@opentelemetry/sdk-trace-base';
+import type { Log } from '../../base/log.js';
+import type { Tracer } from '../../base/tracer.js';
+import { nodeClock } from '../../transport/api/node-clock.js';
+import type { ServerConfig } from '../config.js';
+import { programVersion } from '../program-version.js';
+import { SpanTracer } from './span-tracer.js';
+
+/** How long a stopping server waits for the collector, milliseconds. It has 3 s in all. */
+const flushMillisMax = 1000;
+
+/** The traces of a server. */
+export interface Traces {
+  readonly tracer: Tracer;
+  /** Sends the spans that wait. It never rejects. */
+  stop(): Promise<void>;
+}
+
+/** See the head of the file. */
+export function startTraces(
+  { id, cluster }: ServerConfig,
+  protocol: 'http/protobuf' | 'http/json',
+  log: Log,
+): Traces {
+  const own = resourceFromAttributes({
+    'service.name': 'quorate',
+    'service.version': programVersion(),
+    'service.instance.id': id,
+    'quorate.cluster.name': cluster,
+  });
+  const exporter = protocol === 'http/json' ? new JsonExporter() : new ProtobufExporter();
+  const provider = new BasicTracerProvider({
+    resource: defaultResource()
+      .merge(own)
+      .merge(detectResources({ detectors: [envDetector] })),
+    spanProcessors: [new BatchSpanProcessor(withWarnings(exporter, log))],
+  });
+  return {
+    tracer: new SpanTracer(provider.getTracer('quorate', programVersion()), nodeClock),
+    stop: () =>
+      new Promise((stopped) => {
+        const late = nodeClock.after(flushMillisMax, stopped);
+        const done = (): void => {
+          late.cancel();
+          stopped();
+        };
+        provider.shutdown().then(done, done);
+      }),
+  };
+}
+
+/** Logs the first of a row of failures. The library itself is silent. */
+function withWarnings(exporter: SpanExporter, log: Log): SpanExporter {
+  let isFailing = false;
+  return {
+    export: (spans, done) =>
+      exporter.export(spans, (result) => {
+        if (result.error !== undefined && !isFailing) {
+          const reason = result.error.message;
+          log.warn({ reason }, 'traces are lost: check the collector and its OTEL_* variables');
+        }
+        isFailing = result.error !== undefined;
+        done(result);
+      }),
+    shutdown: () => exporter.shutdown(),
+  };
+}
