@@ -217,7 +217,8 @@ test('answers that are not read count as work in progress, until their client le
   await using stage = await ConsoleStage.start();
   const { revision } = await stage.client.put('large', new Uint8Array(1_000_000));
   const body = JSON.stringify({ space: 'keys', key: 'large', revision });
-  const headers = `host: localhost\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
+  const type = 'content-type: application/json';
+  const headers = `host: localhost\r\n${type}\r\ncontent-length: ${body.length}`;
   const socket = createConnection(Number(stage.address.split(':')[1]), '127.0.0.1');
   // An answer has 6 MB, which is more than the system's buffers take.
   socket.write(`POST /console/ask/value HTTP/1.1\r\n${headers}\r\n\r\n${body}`.repeat(16));
