@@ -78,7 +78,7 @@ endef
 
 .NOTPARALLEL:
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
-  check-layers check-dead check-docs check-package soak fix docs test sim mutants sim-mutants model run-server cluster kill-leader \
+  check-layers check-dead check-docs check-package soak fix docs test sim fuzz mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
   bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-sessions bench-console clean lab lab-deps deb executable check-kubernetes
 
@@ -192,6 +192,9 @@ sim: install-dev ## Run simulated clusters; SEED COUNT SERVERS SECONDS WITHOUT c
 	@exec $(NODE_TS) test/sim/run.ts $(call flag,--jobs,$(JOBS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--count,$(COUNT)) $(call flag,--servers,$(SERVERS)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--without,$(WITHOUT))
+
+fuzz: build ## Fuzz each parser that strangers can reach for SECONDS=60; ONLY=grpc,json SEED=n
+	@SECONDS=$(SECONDS) exec $(NODE_TS) test/fuzz/run.ts $(call quote_each,$(subst $(comma), ,$(ONLY)))
 
 mutants: install-dev ## Break each rule on purpose; every mutant must be killed by its test
 	@exec $(NODE_TS) test/mutants/run.ts $(call flag,--jobs,$(JOBS))

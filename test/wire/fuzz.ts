@@ -82,7 +82,8 @@ function mutated(corpus: readonly Uint8Array[], rng: Rng): Uint8Array {
   return input;
 }
 
-function changed(input: Uint8Array, corpus: readonly Uint8Array[], rng: Rng): Uint8Array {
+/** Makes one change, perhaps in place. */
+export function changed(input: Uint8Array, corpus: readonly Uint8Array[], rng: Rng): Uint8Array {
   const at = rng.below(input.length + 1);
   switch (rng.below(7)) {
     case 0:

@@ -1,0 +1,22 @@
+/**
+ * Runs each fuzzer briefly, with a fixed seed. `make fuzz` runs them for longer.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
+import { Fuzzing, fuzzers, type Tally } from './fuzzers.js';
+
+const fuzzing = new Fuzzing();
+test.after(() => fuzzing.stop());
+
+for (const name of Object.keys(fuzzers)) {
+  test(`${name}: no crash, no hang and limited memory, and some inputs reach deep`, async () => {
+    // On a busy machine, a client may leave before its answer has come.
+    const isDone = ({ inputs, deep }: Tally) => inputs >= (deep > 0 ? sample(64, 640) : 1000);
+    const { deep } = await fuzzing.run(name, 1, isDone);
+    assert.ok(deep > 0, 'every input was refused early');
+  });
+}
+
+test.run();

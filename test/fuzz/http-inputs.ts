@@ -1,0 +1,236 @@
+/**
+ * Valid and nearly valid requests of the protocols on HTTP. The methods and their messages come
+ * from the server's own tables, so a new method is fuzzed without a change here.
+ */
+
+import { gzipSync } from 'node:zlib';
+import type { Backend } from '../../src/front/grpc/api.js';
+import { toJson } from '../../src/front/grpc/json-messages.js';
+import type { Method } from '../../src/grpc/methods.js';
+import { type Field, type MessageType, ProtobufWriter } from '../../src/grpc/protobuf.js';
+import { frameFlag, frameType, payloadBytesMax, u32 } from '../../src/http2/frames.js';
+import { HpackEncoder } from '../../src/http2/hpack.js';
+import { preface } from '../../src/http2/http2-connection.js';
+import type { ServerConfig } from '../../src/server/config.js';
+import { apisOf } from '../../src/server/http-settings.js';
+import { frame } from '../http2/http2-peer.js';
+import { type Chance, joined } from './chance.js';
+
+/** Stands for any object. Only the descriptions of the methods are used. */
+const anything: unknown = new Proxy(() => undefined, {
+  get: (_, name) => (name === Symbol.toPrimitive ? () => 1 : anything),
+  apply: () => anything,
+});
+const apis = apisOf(anything as ServerConfig, anything as Backend);
+
+const methods = new Map<string, Method>(
+  apis
+    .flatMap(({ services }) => Object.entries(services))
+    .flatMap(([service, all]) => Object.entries(all).map(([n, one]) => [`${service}/${n}`, one])),
+);
+const methodList = [...methods];
+const jsonPaths = apis.flatMap((api) => Object.entries(api.jsonPaths));
+const writer = new ProtobufWriter();
+
+/** Few names and numbers, so that requests meet. */
+const names = ['', 'a', 'a', 'b', 'a/1', 'ann', '\0', '__proto__', 'http://a:1', 'x'.repeat(300)];
+const numbers = [0, 0, 0, 1, 1, 2, 3, 5, 60, -1, 2 ** 31, 2 ** 32, 2 ** 53 - 1, -(2 ** 53)];
+
+type Values = Record<string, NonNullable<unknown>>;
+
+function messageOf(chance: Chance, type: MessageType, depth = 0): Values {
+  const given = Object.entries(type.fields).filter(([, { number, kind }]) => {
+    return kind === 'message' ? depth < 5 && chance.oneIn(2) : chance.oneIn(number > 2 ? 3 : 1);
+  });
+  return Object.fromEntries(
+    given.map(([name, field]) => {
+      const one = () => fieldValue(chance, field, depth);
+      return [name, field.isRepeated ? chance.some(3, one) : one()];
+    }),
+  );
+}
+
+function fieldValue(chance: Chance, { kind, type }: Field<unknown>, depth: number): Values[''] {
+  if (type !== null) return messageOf(chance, type(), depth + 1);
+  if (kind === 'bool') return chance.oneIn(2);
+  if (kind === 'enum') return chance.below(6);
+  if (kind === 'string') return chance.pick(names);
+  return kind === 'bytes' ? Buffer.from(chance.pick(names)) : chance.pick(numbers);
+}
+
+/** The type of some request, and a valid message of it. */
+export function protobufInput(chance: Chance): readonly [MessageType, Uint8Array] {
+  const [, { request }] = chance.pick(methodList);
+  return [request, writer.encode(request, messageOf(chance, request))];
+}
+
+/** A block of HPACK, for a decoder that has seen nothing yet. */
+export function hpackInput(chance: Chance): Uint8Array {
+  const headers = grpcHeaders(chance, chance.pick(methodList)[0], '');
+  const encoder = new HpackEncoder();
+  if (chance.oneIn(4)) encoder.resize(chance.below(300));
+  const block = () => Uint8Array.from(encoder.encode(headers, () => chance.oneIn(2)));
+  // Our encoder does not use Huffman's code. This is from RFC 7541, C.4.1.
+  return joined(block(), Buffer.from('418cf1e3c2e5f23a6ba0ab90f4ff', 'hex'), block());
+}
+
+function grpcHeaders(chance: Chance, path: string, token: string): readonly string[] {
+  const more = [
+    ['grpc-timeout', chance.pick(['1n', '5m', '1S', '99999999H'])],
+    ['grpc-encoding', 'gzip'],
+    ['hasleader', 'true'],
+    ['token', token],
+    ['te', 'trailers'],
+  ].filter(() => chance.oneIn(3));
+  const start = [':method', 'POST', ':scheme', 'http', ':path', `/${path}`];
+  const all = [...start, 'content-type', 'application/grpc', ...more.flat()];
+  return all.map((text) => chance.damaged(text, 100).toString('latin1'));
+}
+
+/** The frames of some calls. */
+function callFrames(chance: Chance, token: string): Uint8Array[] {
+  const encoder = new HpackEncoder();
+  const call = (at: number): Uint8Array[] => {
+    const [id, [path, method]] = [2 * at + 1, chance.pick(methodList)];
+    const block = encoder.encode(grpcHeaders(chance, path, token), () => chance.oneIn(2));
+    const cut = chance.below(block.length);
+    const frames = [
+      frame(frameType.headers, 0, id, block.slice(0, cut)),
+      frame(frameType.continuation, frameFlag.endHeaders, id, block.slice(cut)),
+    ];
+    const messages = chance.some('open' in method ? 4 : 1, () => grpcMessage(chance, method));
+    const body = chance.damaged(joined(...messages), 30);
+    for (let from = 0; from < body.length; from += payloadBytesMax) {
+      frames.push(frame(frameType.data, 0, id, body.subarray(from, from + payloadBytesMax)));
+    }
+    return chance.oneIn(10) ? frames : [...frames, frame(frameType.data, frameFlag.endStream, id)];
+  };
+  return chance.some(6, call).flat();
+}
+
+function grpcMessage(chance: Chance, { request }: Method): Uint8Array {
+  const plain = chance.damaged(writer.encode(request, messageOf(chance, request)), 3);
+  const isPacked = chance.oneIn(20);
+  const bytes = isPacked ? chance.damaged(gzipSync(plain), 3) : plain;
+  return joined(Uint8Array.of(Number(isPacked), ...u32(bytes.length)), bytes);
+}
+
+/** The start of a connection of HTTP/2. */
+export const http2Start = joined(preface, frame(frameType.settings, 0, 0));
+
+/** Calls in valid frames. */
+export function grpcInput(chance: Chance, token: string): Uint8Array {
+  return joined(http2Start, ...callFrames(chance, token));
+}
+
+/** Calls among other frames, some of them damaged. */
+export function http2Input(chance: Chance, token: string): Uint8Array {
+  const other = (): Uint8Array => {
+    const [id, number] = [chance.pick([1, 1, 3, 5]), u32(chance.pick([1, 9, 65_536, 2 ** 31 - 1]))];
+    return chance.pick([
+      frame(frameType.settings, 0, 0, [0, chance.below(8), ...number]),
+      frame(frameType.windowUpdate, 0, chance.pick([0, id]), number),
+      frame(frameType.ping, chance.below(2), 0, chance.bytes(8)),
+      frame(frameType.rstStream, 0, id, number),
+      frame(frameType.priority, 0, id, chance.bytes(5)),
+      frame(frameType.data, frameFlag.padded, id, [2, 0, 0]),
+      frame(chance.below(12), chance.below(64), id, chance.bytes(chance.below(12))),
+    ]);
+  };
+  const frames = callFrames(chance, token).flatMap((one) => {
+    const mayFollow = one[3] !== frameType.headers;
+    return [chance.damaged(one, 15), ...(mayFollow && chance.oneIn(3) ? [other()] : [])];
+  });
+  return joined(http2Start, ...frames);
+}
+
+function post(chance: Chance, path: string, body: Uint8Array, token: string): Uint8Array {
+  const head = [
+    `POST ${path} HTTP/1.1`,
+    'Host: localhost',
+    'Content-Type: application/json',
+    `Content-Length: ${body.length}`,
+    ...(chance.oneIn(3) ? [`Authorization: ${chance.damagedText(token, 2)}`] : []),
+  ];
+  return joined(`${head.join('\r\n')}\r\n\r\n`, body);
+}
+
+/** JSON in which a value may have the wrong type. */
+function jsonOf(chance: Chance, value: unknown): string {
+  const odd = (): unknown[] => [null, true, -1, 1.5, 1e300, 'x', '\ud800', [], [[]], [null], {}];
+  return JSON.stringify(value, (_, each) =>
+    chance.oneIn(30) ? chance.pick([...odd(), { toString: 1 }]) : each,
+  );
+}
+
+/** Requests to the JSON gateway. */
+export function jsonInput(chance: Chance, token: string): Uint8Array {
+  const request = (): Uint8Array => {
+    const [path, name] = chance.pick(jsonPaths);
+    const method = methods.get(name) as Method;
+    const style = { bytesAs: chance.oneIn(4) ? 'utf8' : 'base64', isStrict: false } as const;
+    const texts = chance.some('open' in method ? 3 : 1, () => {
+      return jsonOf(chance, toJson(method.request, messageOf(chance, method.request), style));
+    });
+    const query = style.bytesAs === 'utf8' ? '?text' : '';
+    return post(chance, path + query, chance.damaged(texts.join(''), 3), token);
+  };
+  return joined(...chance.some(4, request));
+}
+
+const questions = (
+  'cluster plan policy timeline load folder key value search pairs streams records locks leases ' +
+  'users'
+).split(' ');
+const consolePaths = [
+  ...questions.map((name) => `ask/${name}`),
+  ...['write', 'transfer', 'remove', 'setPolicy'].map((name) => `do/${name}`),
+  ...['sign-in', 'sign-out', 'download/a', 'events', 'events'],
+];
+
+/** Requests to the console. Each has the arguments of all questions and actions. */
+export function consoleInput(chance: Chance, token: string): Uint8Array {
+  const [name, number] = [() => chance.pick([...names, '/', '/a']), () => chance.pick(numbers)];
+  const args = (): Values => ({
+    space: chance.pick(['keys', 'znodes']),
+    ...Object.fromEntries(
+      'prefix from key text stream name token'.split(' ').map((n) => [n, name()]),
+    ),
+    ...Object.fromEntries('limit minutes revision seq time'.split(' ').map((n) => [n, number()])),
+    keys: chance.some(3, name),
+    changes: chance.some(2, () => ({ key: name(), value: name(), expected: null })),
+  });
+  const request = (): Uint8Array => {
+    const path = chance.pick(consolePaths);
+    const given =
+      path === 'events' ? chance.some(3, () => [chance.pick(questions), args()]) : args();
+    return post(chance, `/console/${path}`, chance.damaged(jsonOf(chance, given), 4), token);
+  };
+  return joined(...chance.some(4, request));
+}
+
+const pages = [
+  ...['/', '/console/main.js', '/console/events', '/metrics', '/status', '/ready', '/version'],
+  ...['/health?serializable=true&exclude=NOSPACE', '/livez?verbose', '/readyz', '/v3/kv/range'],
+  ...['/commands', '/commands/mntr', '/commands/watches'],
+];
+const headerLines = [
+  ...['Origin: http://localhost:1', 'Sec-Fetch-Site: cross-site', 'Accept-Encoding: gzip'],
+  ...['Connection: Upgrade\r\nUpgrade: h2c', 'Expect: 100-continue', 'If-None-Match: W/"a"'],
+  ...['Connection: close', 'X-Console-Session: a', 'Authorization: Basic YTpi'],
+];
+
+/** Requests of HTTP/1.1 with damaged lines, for the pages. */
+export function http1Input(chance: Chance): Uint8Array {
+  const request = (): Uint8Array => {
+    const verb = chance.pick(['GET', 'GET', 'GET', 'HEAD', 'POST', 'PUT', 'OPTIONS']);
+    const lines = [
+      `${verb} ${chance.damagedText(chance.pick(pages), 5)} HTTP/1.${chance.oneIn(9) ? 0 : 1}`,
+      `Host: ${chance.damagedText(chance.pick(['localhost', '[::1]:1', '127.0.0.1:1']), 5)}`,
+      ...headerLines.filter(() => chance.oneIn(12)).map((line) => chance.damagedText(line, 3)),
+      verb.startsWith('P') ? 'Transfer-Encoding: chunked\r\n\r\n2;a=b\r\n{}\r\n0\r\n' : '',
+    ];
+    return chance.damaged(`${lines.join('\r\n')}\r\n`, 4);
+  };
+  return joined(...chance.some(3, request));
+}
