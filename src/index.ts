@@ -103,6 +103,7 @@ export type { ServerConfig } from './server/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';
 export type { Server } from './server/server.js';
 export type { ServerEnd } from './server/supervisor.js';
+export type { CertificateExpiry } from './wire/client/certificate-expiry.js';
 export type {
   ClusterStatus,
   Consistency,
@@ -115,6 +116,7 @@ export type {
   PolicyReport,
   PolicyRow,
   QuorumReport,
+  SecurityStatus,
   SnapshotOnItsWay,
   StreamRecord,
   WhyReport,

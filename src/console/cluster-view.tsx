@@ -112,6 +112,7 @@ function Summary({ view, plan }: { view: ClusterView; plan: PlanReport | undefin
   const { tone, line } = verdictOf(status);
   const warnings = [
     status.self.alarm,
+    status.self.open === undefined ? null : `this server is open: ${status.self.open}`,
     ...(status.leader === null ? [] : (plan?.evidence ?? [])).map(
       (line) => `the leader reports: ${line}`,
     ),

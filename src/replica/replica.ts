@@ -29,6 +29,7 @@ import type {
   ClusterStatus,
   OperatorReply,
   OperatorRequest,
+  SecurityStatus,
   Welcome,
 } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
@@ -87,6 +88,8 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters'> {
   readonly clients?: () => number;
   /** Why this server cannot start over yet, while that is being repaired. @default no fault */
   readonly fault?: () => string | null;
+  /** @default not reported */
+  readonly security?: () => SecurityStatus;
   /** See `SelfReport`. */
   readonly backupAt?: (() => number) | undefined;
   /** No seed is in a cluster (repeated after every round, while joining). Or this server may create
@@ -551,7 +554,8 @@ export class Replica implements ReplicaApi, UsageSource {
     const { run: id } = this.#options;
     const backup = lastBackup(status.members, this.#gossip, this.#deps.clock.wallMillis());
     const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
-    return { ...status, ...(backup && { backup }), self: { ...status.self, ...run } };
+    const self = { ...status.self, ...run, ...this.#deps.security?.() };
+    return { ...status, ...(backup && { backup }), self };
   }
 
   readonly details = () =>

@@ -11,7 +11,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { QuorateError } from '../base/errors.js';
 import { commandBytesMax, txnOpsMax } from '../base/limits.js';
-import { isLoopbackHost } from '../wire/bytes/addresses.js';
+import { hostOf, isLoopbackHost } from '../wire/bytes/addresses.js';
 import type { RawConfig } from './config.js';
 
 /** Quorate's settings, and warnings for the log. */
@@ -89,9 +89,17 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
     flags[own] = Number(value) > most ? most : value;
     if (Number(value) > most) warnings.push(`${name} is lowered to ${most}`);
   }
+  // etcd listens on localhost by default. So its flags contain the operator's decision.
+  const decides = !start.hasSecret && !start.environment['QUORATE_OPEN'];
+  if (decides && reachesOthers(flags)) flags['open'] = true;
   const ignored = given.rest.join(', ');
   if (ignored !== '') warnings.push(`these settings have no effect: ${ignored}`);
   return { flags, warnings };
+}
+
+function reachesOthers({ listen, etcdListen, metricsListen }: RawConfig): boolean {
+  const addresses = [listen, etcdListen, metricsListen ?? listen].join().split(',');
+  return addresses.some((address) => !isLoopbackHost(hostOf(address)));
 }
 
 /** The port for peers becomes the one port of the server. */
@@ -119,8 +127,6 @@ function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConf
     peers: addressesOf(peers),
     expect: isNew && peers.length > 0 ? members.size : undefined,
     cluster: given.take('initial-cluster-token'),
-    // Without TLS, etcd's ports are open too.
-    open: !hasSecret,
   };
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { randomInt } from 'node:crypto';
+import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { Meters } from '../base/meters.js';
 import { Rng } from '../base/rng.js';
@@ -15,7 +16,7 @@ import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
 import type { Membership } from '../raft/types.js';
 import type { OpenedLog } from '../replica/data-folder.js';
-import { Replica } from '../replica/replica.js';
+import { Replica, type ReplicaDeps } from '../replica/replica.js';
 import { backgroundClock, nodeClock } from '../transport/api/node-clock.js';
 import { peerIdOfKey } from '../transport/api/peer-key.js';
 import { createSigner } from '../transport/api/signer.js';
@@ -24,7 +25,8 @@ import { createClientDialer } from '../transport/clients/client-dialer.js';
 import type { Certificates } from '../transport/clients/http-access.js';
 import { createTransport } from '../transport/peers/libp2p-transport.js';
 import { type Address, hostOf, portOf } from '../wire/bytes/addresses.js';
-import type { ClusterStatus } from '../wire/client/client-messages.js';
+import type { ClusterStatus, SecurityStatus } from '../wire/client/client-messages.js';
+import { Expiry } from './auth/expiry.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
@@ -38,7 +40,7 @@ import { keptBytesMax } from './folder/segment-bytes.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { certificatesOf } from './http-settings.js';
 import { LocalDialer } from './local-dialer.js';
-import { warnOfOpenPeers } from './process/exposure.js';
+import { exposureFault, exposureWarning, openness, warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
 import { checkPort } from './process/port-check.js';
@@ -127,7 +129,9 @@ export async function startServer(
   const { log } = surroundings;
   const sockets = socketsMax(log);
   const fault = (): string | null => server.fault;
-  let { secretFile } = config;
+  let { secretFile, metricsListen } = config;
+  const expiry = certificates && new Expiry(certificates, nodeClock, log);
+  const security = () => securityOf({ ...config, metricsListen }, expiry);
   const own = { log, server: () => server, secretFile: () => secretFile };
   const usages = (): readonly Usage[] => server.usages();
   const fronts = createFronts(config, { ...own, meters, timeline, sockets, saslUsers, usages });
@@ -137,7 +141,8 @@ export async function startServer(
   const server: Supervisor = new Supervisor({
     peerId: () => peerIdOfKey(folder.identity.privateKey),
     build: (others) => {
-      const given = { ...surroundings, sockets, certificates, fronts, fault, backupAt };
+      const reports = { fault, backupAt, security };
+      const given = { ...surroundings, sockets, certificates, expiry, fronts, reports };
       return new RunningServer(config, folder, others, given);
     },
     setAside: async () => {
@@ -168,22 +173,37 @@ export async function startServer(
   });
   await server.start(surroundings.giveUp);
   backups?.start();
+  const warning = exposureWarning(config);
+  if (warning !== null) log.warn({}, warning);
   return Object.assign(server, {
-    serveMetrics: (address: Address | null) => http.listen(address),
+    serveMetrics: async (address: Address | null) => {
+      // A new secret, or `open`, counts only after a restart.
+      const exposed = exposureFault({ ...config, metricsListen: address });
+      if (exposed !== null) throw new QuorateError('BAD_REQUEST', exposed);
+      await http.listen(address);
+      metricsListen = address;
+    },
     useSecretFile: (path: string | null) => {
       secretFile = path;
     },
   });
 }
 
+/** The part of the status that only this process knows. */
+function securityOf(config: ServerConfig, expiry: Expiry | null): SecurityStatus {
+  const open = openness(config);
+  return { ...(open !== null && { open }), ...(expiry && { certificates: expiry.ends() }) };
+}
+
 /** What each run gets, besides the data folder. */
 interface RunSurroundings extends ServerSurroundings {
   readonly sockets: number;
   readonly certificates: Certificates | null;
+  readonly expiry: Expiry | null;
   /** Shared by all runs. */
   readonly fronts: Fronts;
-  readonly fault: () => string | null;
-  readonly backupAt: (() => number) | undefined;
+  /** For the status. */
+  readonly reports: Pick<ReplicaDeps, 'fault' | 'backupAt' | 'security'>;
 }
 
 /** One run of a server on its data folder, from start to end. */
@@ -264,8 +284,7 @@ class RunningServer implements ServerRun {
         gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: diskUse(config.data) },
         client: (stream) => this.accept(stream),
         clients: () => this.#fronts.all.reduce((sum, { clients }) => sum + clients, 0),
-        fault: surroundings.fault,
-        backupAt: surroundings.backupAt,
+        ...surroundings.reports,
         foundNone: () => this.#foundNone(),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
         ranTwice: (reason) => this.#ranTwice(reason),
@@ -281,7 +300,7 @@ class RunningServer implements ServerRun {
   }
 
   #network(
-    { sockets: socketsMax, certificates }: RunSurroundings,
+    { sockets: socketsMax, certificates, expiry }: RunSurroundings,
     chance: { readonly seed: number; readonly run: string },
   ) {
     const { host, port, advertise, mdns, secret, cluster: clusterName } = this.#config;
@@ -294,13 +313,17 @@ class RunningServer implements ServerRun {
         log: this.#log,
         meters: this.#fronts.meters,
         http: (socket, client) => {
+          expiry?.connected(socket);
           this.#fronts.http.count(socket);
           this.#fronts.grpc.accept(socket, client);
         },
         hasUsers: () => this.#replica.auth?.state.tokenKey != null,
         zooKeeper: {
           isOpen: this.#config.zookeeperOpen,
-          accept: (socket, client) => this.#fronts.zooKeeper.accept(socket, client),
+          accept: (socket, client) => {
+            expiry?.connected(socket);
+            this.#fronts.zooKeeper.accept(socket, client);
+          },
         },
         ...chance,
       },

@@ -245,3 +245,22 @@ tests:
             exp_annotations:
               summary: "The last good backup is more than a day old."
               hint: "The log of the servers with backup-every says why backups fail."
+
+  - interval: 1m
+    input_series:
+      - {
+          series: 'quorate_certificate_expiry_timestamp_seconds{job="bad",instance="bad",of="client"}',
+          values: "1200000x30",
+        }
+      - {
+          series: 'quorate_certificate_expiry_timestamp_seconds{job="good",instance="good",of="server"}',
+          values: "1220000x30",
+        }
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: QuorateCertificateExpires
+        exp_alerts:
+          - exp_labels: { job: bad, instance: bad, of: client, severity: warning }
+            exp_annotations:
+              summary: "bad: the client certificate expires within 14 days."
+              hint: 'Replace it. For a client, the log of this server has its name, and "quorate cert new" makes one.'

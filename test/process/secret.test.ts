@@ -203,7 +203,8 @@ test('an address that others reach wants a secret or --open, and --open warns', 
     assert.is(await server.exit(), 2);
     assertLines(server.plain.join('\n'), [/listen: .*0\.0\.0\.0.*--secret-file FILE.*--open/]);
     assert.not.ok(fs.existsSync(server.data), 'no folder was made');
-    const warning = 'this server is open: anyone who can reach this port can join, read and write';
+    const warning =
+      'this server is open: anyone who can reach 0.0.0.0 (listen) can join, read and write';
     await server.start({ flags: [...everywhere, '--open'] });
     await server.says(warning);
     assert.is(await server.stop(), 0);

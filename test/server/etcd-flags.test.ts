@@ -24,7 +24,6 @@ test('without flags, it has the ports and the folder of etcd', () => {
     id: 'default',
     data: 'default.etcd',
     mdns: false,
-    open: true,
     historyMib: 'auto',
   };
   const ports = { listen: 'localhost:2380', etcdListen: 'localhost:2379' };
@@ -43,7 +42,7 @@ test('a static pod is translated, and the rest is named', () => {
   const environment = { ETCD_NAME: 'overridden', ETCD_ELECTION_TIMEOUT: '500' };
   assert.equal(translated(pod, { hasSecret: true, environment }), {
     flags: {
-      ...{ id: 'cp1', data: '/nowhere', mdns: false, open: false, expect: 3 },
+      ...{ id: 'cp1', data: '/nowhere', mdns: false, expect: 3 },
       ...{ certFile: 's.crt', keyFile: 's.key', trustedCaFile: 'ca.crt', certUsers: true },
       ...{ listen: '10.0.0.1:2380', advertise: '10.0.0.1:2380', allowHost: 'cp1.example' },
       peers: '10.0.0.2:2380,[fd00::3]:2380',
@@ -61,6 +60,15 @@ test('a static pod is translated, and the rest is named', () => {
       'these settings have no effect: initial-corrupt-check, peer-client-cert-auth',
     ],
   });
+});
+
+test('a URL that other machines reach opens the server, unless QUORATE_OPEN decides', () => {
+  for (const kind of ['peer', 'client', 'metrics']) {
+    const line = `--listen-${kind}-urls http://[::]:2381`;
+    assert.is(translated(line).flags.open, true, kind);
+    assert.is(translated(line.replace('::', '::1')).flags.open, undefined, kind);
+    assert.is(translated(line, { environment: { QUORATE_OPEN: 'no' } }).flags.open, undefined);
+  }
 });
 
 test('a member of an existing cluster joins, and creates none', () => {

@@ -4,9 +4,14 @@
 
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { get } from 'node:https';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { silentLog } from '../../src/base/log.js';
+import { statusText } from '../../src/cli/cluster/cluster-commands.js';
+import { connect } from '../../src/client/connect.js';
 import { ownCertificates, writeClientFiles } from '../../src/server/auth/own-certificates.js';
 import { createServer } from '../../src/server/embed.js';
 import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
@@ -67,6 +72,39 @@ test('a server renews its certificate after a while, and when its secret changes
   secret.change(parseSecret(second));
   assert.is.not(new X509Certificate(newest().cert).issuer, renewed.issuer);
 });
+
+test('the log, the status and the metrics show what is open, and when certificates end', () =>
+  withFolder(async (folder) => {
+    const warnings: string[] = [];
+    const log = { ...silentLog, warn: (_: unknown, text: string) => void warnings.push(text) };
+    const options = { listen: '127.0.0.1:0', data: `${folder}/data`, mdns: false, tls: true, log };
+    await using server = await createServer({ ...options, secret: first, zookeeperOpen: true });
+    const metricsAs = async (name: string, days: number): Promise<string> => {
+      const at = mkdtempSync(`${folder}/`);
+      const files = writeClientFiles(first, { name, folder: at, days });
+      const [ca, cert, key] = [files.ca, files.cert, files.key].map((one) => readFileSync(one));
+      const request = get(`https://${server.addresses[0]}/metrics`, { ca, cert, key });
+      const [response] = await once(request, 'response');
+      return (await response.toArray()).join('');
+    };
+    const daysLeft = (page: string, of: string): number => {
+      const [, seconds] = new RegExp(`expiry_timestamp_seconds{of="${of}"} (.*)`).exec(page) ?? [];
+      return Math.round((Number(seconds) - Date.now() / 1000) / 86_400);
+    };
+    assert.is(daysLeft(await metricsAs('ann', 3), 'client'), 3);
+    const page = await metricsAs('bob', 100);
+    assert.equal([daysLeft(page, 'client'), daysLeft(page, 'server')], [3, 30]);
+    assert.match(page, '\nquorate_open 1\n');
+    await using client = await connect({ server });
+    const text = (await statusText(await client.status())).replace(/\s+/g, ' ');
+    assert.match(text, /authority certificate 2200-01-01; client certificate \S+ \(RENEW IT\)/);
+    assert.match(text, /OPEN anyone .* ZooKeeper/);
+    assert.is(daysLeft(await metricsAs('ann', 365), 'client'), 100, 'ann has a new one');
+    assert.equal(
+      warnings.map((line) => line.split(':')[0]),
+      ['this server is open', 'the certificate of a client expires soon'],
+    );
+  }));
 
 testWithEtcd('with tls, etcdctl needs only the files of a user', () =>
   withFolder(async (folder) => {

@@ -8,7 +8,12 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readConfig, type ServerConfig } from '../../src/server/config.js';
+import {
+  type RawConfig,
+  readConfig,
+  type ServerConfig,
+  settingName,
+} from '../../src/server/config.js';
 import { exposureWarning } from '../../src/server/process/exposure.js';
 import { readSecretFile, secretIds, writeNewSecret } from '../../src/server/secret-file.js';
 
@@ -136,6 +141,17 @@ test('an address that others reach wants a secret or the word open; loopback wan
       }
     }
   });
+});
+
+test('each further port follows the same rule', () => {
+  for (const name of ['etcdListen', 'zookeeperListen', 'metricsListen']) {
+    const read = (flags: RawConfig) => readConfig({ flags, environment: {} });
+    assert.ok(read({ [name]: 'localhost:1' }).ok, name);
+    const refused = read({ [name]: '0.0.0.0:1' });
+    assert.match(refused.ok ? '' : refused.faults.join(), /^\w+-listen: other machines .*--open$/);
+    const open = read({ [name]: '0.0.0.0:1', open: true });
+    assert.match((open.ok && exposureWarning(open.config)) || '', settingName(name));
+  }
 });
 
 test('the secret comes from a flag, the environment, the YAML file, or the program', () => {

@@ -105,3 +105,11 @@ groups:
         annotations:
           summary: 'The last good backup is more than a day old.'
           hint: 'The log of the servers with backup-every says why backups fail.'
+
+      - alert: QuorateCertificateExpires
+        expr: quorate_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }}: the {{ $labels.of }} certificate expires within 14 days.'
+          hint: 'Replace it. For a client, the log of this server has its name, and "quorate cert new" makes one.'

@@ -4,6 +4,7 @@
  */
 
 import type { Client } from '../../client/client.js';
+import { type CertificateExpiry, expirySoonMillis } from '../../wire/client/certificate-expiry.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
 import { cut, folded } from '../text/folded.js';
 import { printable } from '../text/printable.js';
@@ -75,6 +76,8 @@ export async function statusText(status: Status): Promise<string> {
   const others = status.otherClusters.map(otherText);
   if (others.length > 0) rows.push(['same name', `${others.join('; ')}; clusters never merge`]);
   if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
+  if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
+  if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);
   if (self.alarm !== null) rows.push(['ALARM', printable(self.alarm)]);
   const clocks = status.members.filter(({ clockOffsetMillis }) => isOff(clockOffsetMillis));
   if (clocks.length > 0) rows.push(['clocks', clocks.map(clockText).join('; ')]);
@@ -84,6 +87,12 @@ export async function statusText(status: Status): Promise<string> {
     lines.push('', ...members.map((line) => cut(line)));
   }
   return lines.join('\n');
+}
+
+function expiryText({ of, validUntil }: CertificateExpiry): string {
+  const left = validUntil - Date.now();
+  const warning = left < 0 ? ' (EXPIRED)' : left < expirySoonMillis ? ' (RENEW IT)' : '';
+  return `${of} certificate ${new Date(validUntil).toISOString().slice(0, 10)}${warning}`;
 }
 
 /** Whether everything works, and how many more failures are tolerated. */

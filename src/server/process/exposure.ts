@@ -1,6 +1,6 @@
 /**
- * Checks that a server is protected if other machines can reach it. Its address then needs either a
- * secret, which keeps out everyone without it, or the setting `open`.
+ * Checks that a server is protected if other machines can reach it. Each such address needs a
+ * secret, or the setting `open`. For the further ports, trusted authorities are enough.
  */
 
 import type { Log } from '../../base/log.js';
@@ -15,17 +15,30 @@ interface Exposed {
   readonly etcdListen: readonly string[];
   readonly zookeeperListen: readonly string[];
   readonly zookeeperOpen: boolean;
+  readonly metricsListen: { readonly host: string } | null;
   readonly trustedCaFile: string | null;
 }
 
-/** A setting and its host, at which other machines need no proof; null: there is none. */
-function unprotected(config: Exposed): readonly [setting: string, host: string] | null {
+/** What a stranger could do at the address of each setting. */
+const dangers = {
+  listen: 'join, read and write',
+  'etcd-listen': 'read and write',
+  'zookeeper-listen': 'read and write',
+  'metrics-listen': 'see the status and the metrics',
+} as const;
+
+/** The first setting and its host at which other machines need no proof; null: there is none. */
+function unprotected(config: Exposed): readonly [keyof typeof dangers, host: string] | null {
   if (config.secret !== null) return null;
   if (!isLoopbackHost(config.host)) return ['listen', config.host];
   if (config.trustedCaFile !== null) return null;
-  const further = { 'etcd-listen': config.etcdListen, 'zookeeper-listen': config.zookeeperListen };
-  for (const [setting, addresses] of Object.entries(further)) {
-    const host = addresses.map(hostOf).find((each) => !isLoopbackHost(each));
+  const further = [
+    ['etcd-listen', config.etcdListen.map(hostOf)],
+    ['zookeeper-listen', config.zookeeperListen.map(hostOf)],
+    ['metrics-listen', config.metricsListen === null ? [] : [config.metricsListen.host]],
+  ] as const;
+  for (const [setting, hosts] of further) {
+    const host = hosts.find((each) => !isLoopbackHost(each));
     if (host !== undefined) return [setting, host];
   }
   return null;
@@ -36,20 +49,27 @@ export function exposureFault(config: Exposed): string | null {
   const [setting, host] = unprotected(config) ?? [];
   if (setting === undefined || config.open) return null;
   return (
-    `${setting}: other machines can reach ${host}, so anyone there could join, read and ` +
-    'write: protect the cluster with a secret (--secret-file FILE; quorate secret new ' +
+    `${setting}: other machines can reach ${host}, so anyone there could ${dangers[setting]}: ` +
+    'protect the cluster with a secret (--secret-file FILE; quorate secret new ' +
     'FILE creates one), or allow this with --open'
   );
 }
 
+/** What strangers can do at this server, one line for its status; null: nothing. */
+export function openness(config: Exposed): string | null {
+  const [setting, host] = unprotected(config) ?? [];
+  if (setting !== undefined) {
+    const despite = config.trustedCaFile === null ? '' : ' without a certificate';
+    return `anyone who can reach ${host} (${setting}) can ${dangers[setting]}${despite}`;
+  }
+  if (!config.zookeeperOpen) return null;
+  return "anyone who can reach this server can use ZooKeeper's protocol: only ACLs protect znodes";
+}
+
 /** The warning to log at each start; null: none. */
 export function exposureWarning(config: Exposed): string | null {
-  if (unprotected(config) !== null) {
-    return 'this server is open: anyone who can reach this port can join, read and write';
-  }
-  if (config.zookeeperOpen) {
-    return "anyone who reaches this server can use ZooKeeper's protocol: only ACLs protect znodes";
-  }
+  const open = openness(config);
+  if (open !== null) return `this server is open: ${open}`;
   if (config.secret !== null || config.trustedCaFile === null) return null;
   return 'without a secret, programs on this machine can use the library without a certificate';
 }

@@ -11,7 +11,6 @@ import type { Log } from '../../base/log.js';
 import { type ConfigResult, type RawConfig, readConfig, type ServerConfig } from '../config.js';
 import { type Server, type StartedServer, startServer } from '../server.js';
 import { wantsTraces } from '../traces/trace-settings.js';
-import { exposureWarning } from './exposure.js';
 import { keepHeapSpace } from './heap-growth.js';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
 import { type Reloadable, Reloader } from './reload.js';
@@ -99,8 +98,6 @@ function reloadable(
 function announce(server: Server, config: ServerConfig, log: Log): void {
   const { addresses, peerId } = server;
   log.info({ addresses, cluster: config.cluster, data: config.data, peerId }, 'listening');
-  const warning = exposureWarning(config);
-  if (warning !== null) log.warn({}, warning);
   const { secret } = config;
   if (secret !== null)
     log.info({ secretIds: secret.ids }, 'only servers and clients with the secret can connect');

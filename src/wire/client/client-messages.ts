@@ -22,6 +22,7 @@ import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { HistoryRow, PlanReport, WhyReport } from '../../membership/planner/report.js';
 import type { ReplacedCluster } from '../../raft/types.js';
 import type { TransferPlace } from '../peer/transfer-position.js';
+import type { CertificateExpiry } from './certificate-expiry.js';
 
 export type {
   HistoryRow,
@@ -231,7 +232,7 @@ export interface ClusterStatus {
   /** The last good scheduled backup, and the server that took it; nulls: there is none yet.
    * @default no server takes any, or this version does not report it */
   readonly backup?: { readonly ageMillis: number | null; readonly server: string | null };
-  readonly self: {
+  readonly self: SecurityStatus & {
     readonly name: string;
     readonly memberId: number | null;
     readonly peerId: string;
@@ -264,6 +265,14 @@ export interface ClusterStatus {
       readonly damagedPlaces: number;
     } | null;
   };
+}
+
+/** How the asked server is protected. */
+export interface SecurityStatus {
+  /** What strangers can do there because of `--open` or `--zookeeper-open`. @default nothing */
+  readonly open?: string;
+  /** @default it has no certificate */
+  readonly certificates?: readonly CertificateExpiry[];
 }
 
 /** One setting of the policy. */

@@ -8,6 +8,7 @@ import { diskFitnesses } from '../../membership/gossip/table.js';
 import { readAddressList, withAddressList } from '../bytes/address-list.js';
 import { decodeJson, encodeJson, type JsonFields } from '../bytes/json-fields.js';
 import { nameBytesMax, peerIdBytesMax, zoneBytesMax } from '../bytes/text-limits.js';
+import { type CertificateExpiry, certificateKinds } from './certificate-expiry.js';
 import type { ClusterStatus, MemberStatus, OtherCluster } from './client-messages.js';
 
 /** Largest status, bytes: a thousand members with all their addresses. */
@@ -133,7 +134,15 @@ function selfStatus(fields: JsonFields): ClusterStatus['self'] {
     gossipSent: fields.has('gossipSent') ? gossipSent(fields.objectOrNull('gossipSent')) : null,
     clients: fields.has('clients') ? fields.counterOrNull('clients') : null,
     scrub: fields.has('scrub') ? scrubStatus(fields.objectOrNull('scrub')) : null,
+    ...(fields.has('open') && { open: fields.line('open', lineBytesMax) }),
+    ...(fields.has('certificates') && {
+      certificates: fields.objects('certificates', certificateKinds.length).map(expiry),
+    }),
   };
+}
+
+function expiry(fields: JsonFields): CertificateExpiry {
+  return { of: fields.oneOf('of', certificateKinds), validUntil: fields.counter('validUntil') };
 }
 
 function runOf(fields: JsonFields): NonNullable<ClusterStatus['self']['run']> {
