@@ -320,7 +320,7 @@ console-deps: ## Install Chromium with apt-get; the tests of the console use it
 screenshots: build ## Take the pictures of the console for the README; FOLDER=DIR takes all views there
 	@exec $(NODE_TS) test/console/screenshots.ts $(call quote_each,$(FOLDER))
 
-bench-sessions: build ## 10,000 sessions of ZooKeeper's protocol, on Quorate and ZooKeeper; SESSIONS=n
+bench-sessions: build ## 10,000 sessions of ZooKeeper's protocol, on Quorate and ZooKeeper; SESSIONS KILLS
 	@exec $(NODE_TS) test/bench/many-sessions.ts
 
 bench-console: build ## The console's first content, and the cost of its readers and of metrics; KEYS CLIENTS ROUNDS SECONDS

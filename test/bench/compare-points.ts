@@ -77,6 +77,7 @@ const loadsOf: Readonly<Partial<Record<Part, readonly Point[]>>> = {
     ...[1, 64, 256].map((outstanding) => spread('put', 'put', outstanding)),
     spread('put', 'put', 1000, 100),
     ...[1, 64, 256].map((outstanding) => spread('read, linearizable', 'get', outstanding)),
+    spread('read, stale', 'stale-get', 256),
     spread('range of 10,000 keys', 'list', 1),
     ...[3, 1000].map((clients) => spread('event to 1,000 watchers', 'notify', 1, clients)),
   ],
@@ -93,10 +94,10 @@ export const sizeLoads: readonly Point[] = appends.filter(({ outstanding }) =>
   [64, 256].includes(outstanding),
 );
 
-/** Before the first measured load of a cluster: the code of servers and clients is compiled. */
+/** Before the first measured load of a cluster: the code of all servers and clients is compiled. */
 export const warmUps: readonly Point[] = [
   pointOf({ name: 'warm-up', operation: 'append', outstanding: 64 }),
-  pointOf({ name: 'warm-up', operation: 'mixed', outstanding: 64 }),
+  spread('warm-up', 'mixed', 64),
 ];
 
 /** The load behind which memory is looked at: the fastest way to so many. */

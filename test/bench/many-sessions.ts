@@ -1,12 +1,13 @@
 /**
  * `make bench-sessions`: many ZooKeeper sessions on three servers, of Quorate and then of
  * ZooKeeper. It measures the CPU of a server while they only ping, and the time from a write until
- * all of them have its event. SESSIONS is their number.
+ * all of them have its event. SESSIONS is their number. Before that it kills the leader KILLS
+ * times, and measures what a client of another server notices.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '../process/servers.js';
-import type { Cluster } from './peers/cluster.js';
+import { type Cluster, lookFor } from './peers/cluster.js';
 import { text, ZooKeeperSession } from './peers/zookeeper-client.js';
 import { zookeeper } from './peers/zookeeper-cluster.js';
 import { medianOf } from './points.js';
@@ -14,6 +15,7 @@ import { cpuSeconds } from './process-cost.js';
 import { quorate } from './quorate-cluster.js';
 
 const count = Number(process.env['SESSIONS'] || 10_000);
+const kills = Number(process.env['KILLS'] || 11);
 
 /** Sessions that connect at once. */
 const connecting = 100;
@@ -23,8 +25,41 @@ const idleSeconds = 10;
 const events = 9;
 const path = text('/watched');
 
+async function killLeaders(cluster: Cluster): Promise<string> {
+  const pauses: number[] = [];
+  let lost = 0;
+  while (pauses.length < kills) {
+    await cluster.level();
+    const leader = await cluster.leader();
+    const others = cluster.servers.filter((server) => server !== leader);
+    const { address = '' } = others[pauses.length % others.length] ?? {};
+    const first = await ZooKeeperSession.connect(address);
+    await first.create(path);
+    const killedAt = performance.now();
+    const ended = leader.end('SIGKILL');
+    let session: ZooKeeperSession | null = first;
+    await lookFor('a write after the kill', async () => {
+      const used = session ?? (await ZooKeeperSession.connect(address));
+      session = null;
+      await used.set(path, new Uint8Array(256));
+      session = used;
+      return true;
+    });
+    pauses.push(performance.now() - killedAt);
+    if (session !== first) lost += 1;
+    session?.close();
+    await ended;
+    await leader.start();
+  }
+  return `  pause at another server, ${range(pauses)}\n  connections lost: ${lost}`;
+}
+
+function range(times: readonly number[]): string {
+  const millis = [Math.min(...times), medianOf(times), Math.max(...times)].map(Math.round);
+  return `best / median / worst: ${millis.join(' / ')} ms`;
+}
+
 async function measure(cluster: Cluster, sessions: ZooKeeperSession[]): Promise<string> {
-  await cluster.start();
   await cluster.level();
   const leader = await cluster.leader();
   const { servers } = cluster;
@@ -45,9 +80,8 @@ async function measure(cluster: Cluster, sessions: ZooKeeperSession[]): Promise<
   const before = cpu();
   await sleep(idleSeconds * 1000);
   const shares = cpu().map((now, n) => (((now - (before[n] ?? 0)) * 100) / idleSeconds).toFixed(1));
-  const millis = [Math.min(...times), medianOf(times), Math.max(...times)].map(Math.round);
   return [
-    `  event to all, best / median / worst: ${millis.join(' / ')} ms`,
+    `  event to all, ${range(times)}`,
     `  CPU of each server while they are idle: ${shares.join(', ')} % of a core`,
     `  connections lost: ${lost}; same leader: ${(await cluster.leader()) === leader}`,
   ].join('\n');
@@ -70,6 +104,8 @@ for (const contender of [quorate, zookeeper].filter((one) => one.about() !== nul
   const cluster = await contender.cluster(3);
   const sessions: ZooKeeperSession[] = [];
   try {
+    await cluster.start();
+    console.log(`${contender.name}, ${kills} leaders killed:\n${await killLeaders(cluster)}`);
     console.log(`${contender.name}, ${count} sessions:\n${await measure(cluster, sessions)}`);
   } finally {
     for (const session of sessions) session.close();
