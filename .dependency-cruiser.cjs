@@ -128,7 +128,7 @@ const table = [
     from: 'front/console/',
     files: [
       ...front,
-      'machine/commands/byte-text\\.ts',
+      'machine/commands/(?:byte-text|permission-names)\\.ts',
       'machine/znodes/',
       'machine/keys/(?:key-version|value-blocks)\\.ts',
     ],

@@ -6,7 +6,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ClusterStatus, MemberStatus, PolicyReport } from '../wire/client/client-messages.js';
 import { roleOf, toneOf } from './cluster-picture.js';
-import { Answer, Badge, Card, Confirm, download, Table } from './parts.js';
+import { Answer, Badge, Card, Confirm, download, ReadOnlyNote, Table } from './parts.js';
 import { act, useLive } from './server.js';
 import { counted } from './text.js';
 
@@ -20,6 +20,7 @@ const meanings: Readonly<Record<string, string>> = {
   'stuck-after': 'How long a learner may make no progress before it is evicted',
   'lag-entries': 'How many log entries a learner may be behind and still get a vote',
   'catching-up': 'How many learners may copy data at the same time',
+  'history-mib': 'The most memory for earlier versions of keys, in MiB. Older ones are compacted',
 };
 
 /** The view. */
@@ -35,12 +36,7 @@ export function ActionsView(): VNode {
       <Answer to={cluster}>
         {({ status, mayWrite }) => (
           <>
-            {!mayWrite && (
-              <p class="note">
-                This console is read-only. To allow changes, start the server with{' '}
-                <code>--console write</code>.
-              </p>
-            )}
+            {!mayWrite && <ReadOnlyNote />}
             <Card title="Members">
               <Table label="List of members" heads={['Name', 'Role', 'Health', 'Actions>']}>
                 {status.members.map((member) => (
@@ -53,7 +49,7 @@ export function ActionsView(): VNode {
                 ))}
               </Table>
             </Card>
-            <Card title="Membership policy">
+            <Card title="Policy">
               <Answer to={policy}>
                 {(report) => <Policy report={report} mayWrite={mayWrite} />}
               </Answer>
@@ -206,7 +202,7 @@ function Policy({ report, mayWrite }: { report: PolicyReport; mayWrite: boolean 
           ))}
           <p>
             The policy applies to all servers at once. The leader may promote, demote or evict
-            members right away.
+            members right away. A smaller history deletes old versions of keys for good.
           </p>
         </Confirm>
       )}

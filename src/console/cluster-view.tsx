@@ -114,7 +114,9 @@ function Summary({ view, plan }: { view: ClusterView; plan: PlanReport | undefin
     status.self.alarm,
     status.self.open === undefined ? null : `this server is open: ${status.self.open}`,
     ...(status.leader === null ? [] : (plan?.evidence ?? [])).map(
-      (line) => `the leader reports: ${line}`,
+      // The page calls a member dead when gossip does. The leader waits longer.
+      (line) =>
+        `the leader reports: ${line.replace('is not declared dead yet', 'may still come back')}`,
     ),
     ...status.otherClusters.map(({ server }) => `${server} is in another cluster of this name`),
   ];

@@ -93,7 +93,7 @@ function Queue({ row: { kind, name, holders, length, places } }: { readonly row:
             )}
           </td>
           <td class="mono wrap">
-            <a href={href('keys', { key })}>{shown(value || key)}</a>
+            <a href={href('keys', { key })}>{value === '' ? '(no name)' : shown(value)}</a>
           </td>
           <td>{roughly(since)}</td>
           <td class="mono">{lease}</td>

@@ -24,6 +24,16 @@ export function useMayWrite(): boolean {
   return useLive('cluster', {}).value?.mayWrite === true;
 }
 
+/** Explains why the buttons of a view are disabled. */
+export function ReadOnlyNote(): VNode {
+  return (
+    <p class="note">
+      This console is read-only. To allow changes, start the server with{' '}
+      <code>--console write</code>.
+    </p>
+  );
+}
+
 /** A word for a state. */
 export function Badge({ tone = 'plain', children }: Parent & { readonly tone?: Tone }): VNode {
   return <span class={`badge ${tone}`}>{children}</span>;

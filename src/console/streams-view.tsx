@@ -157,7 +157,7 @@ function RecordList({ of: { rows, state } }: { readonly of: Records }): VNode {
               aria-expanded={open === seq}
               onClick={() => setOpen(open === seq ? 0 : seq)}
             >
-              <span class="mono muted">{seq}</span>
+              <span class="mono muted seq">{String(seq).padStart(String(last).length)}</span>
               {key !== null && <Badge>{shown(bytesOf(key))}</Badge>}
               <span class="mono data">{shown(data.slice(0, 200))}</span>
               <small>{moment(time)}</small>

@@ -88,7 +88,7 @@ test('malformed and large requests fail alone, and streams are limited', async (
 test('the console is read-only unless it is set to write, and can be turned off', async () => {
   await using stage = await ConsoleStage.start();
   assert.equal(await tryAll(stage), [200, 200, 200, 403]);
-  for (const action of ['transfer', 'remove', 'setPolicy', 'backup']) {
+  for (const action of ['transfer', 'remove', 'setPolicy', 'changeUsers', 'backup']) {
     assert.is(await stage.status(`/console/do/${action}`, { name: 'a', text: 'voters=3' }), 403);
   }
   await using off = await ConsoleStage.start({ console: 'off' });

@@ -294,6 +294,7 @@ visit('all views fit a phone, and have no findings in the dark theme', 'cluster'
     locks: 'worker-2',
     load: 'p99',
     actions: 'dead-after',
+    users: 'checkout',
   })) {
     await page.goto(`${url}#/${view}`);
     await page.locator('main').getByText(text).filter({ visible: true }).first().waitFor();

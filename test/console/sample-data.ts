@@ -3,6 +3,7 @@
  */
 
 import type { Client } from '../../src/client/client.js';
+import { type Names, rangeOfNames } from '../../src/machine/commands/permission-names.js';
 
 /** The versions of one key, the oldest first. */
 export const checkoutVersions = [
@@ -43,7 +44,28 @@ export async function addSampleData(client: Client): Promise<void> {
     }),
     client.append('deployed version 41', { stream: 'audit' }),
   ]);
+  await addUsers(client);
   await client.elect('scheduler', 'worker-1', { ttlMillis: 60_000 });
   client.elect('scheduler', 'worker-2', { ttlMillis: 60_000 }).catch(() => undefined);
   await client.lock('nightly-report', { ttlMillis: 60_000 });
+}
+
+async function addUsers(client: Client): Promise<void> {
+  const grant = (role: string, access: 'read' | 'readWrite', on: Names['on'], name: string) => {
+    const range = rangeOfNames({ on, name: Buffer.from(name), isPrefix: name.endsWith('/') });
+    return { kind: 'grantPermission', role, permission: { access, ...range } } as const;
+  };
+  for (const change of [
+    { kind: 'addRole', role: 'shop' },
+    { kind: 'addRole', role: 'monitor' },
+    grant('shop', 'read', 'keys', 'config/'),
+    grant('shop', 'readWrite', 'streams', 'orders'),
+    grant('monitor', 'read', 'actions', 'metrics'),
+    { kind: 'addUser', user: 'ann', hash: '' },
+    { kind: 'addUser', user: 'checkout', hash: null },
+    { kind: 'grantRole', user: 'checkout', role: 'shop' },
+    { kind: 'grantRole', user: 'checkout', role: 'monitor' },
+  ] as const) {
+    await client.changeAuth(change, { timeoutMillis: 60_000, signal: undefined });
+  }
 }

@@ -32,6 +32,11 @@ const views: Readonly<Record<string, readonly [string, (page: Page) => Promise<u
   locks: ['locks', (page) => page.getByText('worker-2').waitFor()],
   load: ['load', (page) => page.locator('canvas').first().waitFor()],
   actions: ['actions', (page) => page.getByText('dead-after').waitFor()],
+  users: ['users', (page) => page.getByText('orders').waitFor()],
+  grant: [
+    'users',
+    (page) => page.getByRole('button', { name: 'Grant a permission' }).first().click(),
+  ],
 };
 
 const viewport = { width: 1280, height: 1090 };

@@ -5,6 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Client } from '../../client/client.js';
+import { passwordBytesMax } from '../../machine/commands/auth-commands.js';
 import {
   type Names,
   namesFault,
@@ -29,9 +30,6 @@ import { table } from '../text/table.js';
 type Change = Parameters<Client['changeAuth']>[0];
 type Report = Awaited<ReturnType<Client['auth']>>;
 type Permission = Report['roles'][number]['permissions'][number];
-
-/** bcrypt ignores what comes after this many bytes. */
-const passwordBytesMax = 72;
 
 /** One call of a command. */
 interface Run {

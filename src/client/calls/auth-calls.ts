@@ -3,24 +3,13 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import type { AuthChange, AuthFault, AuthReport } from '../../machine/commands/auth-commands.js';
+import {
+  type AuthChange,
+  type AuthReport,
+  authFaultMessages,
+} from '../../machine/commands/auth-commands.js';
 import type { CallLimits } from './caller.js';
 import { OperatorCalls } from './operator-calls.js';
-
-const messages: Readonly<Record<AuthFault, string>> = {
-  noRootUser: 'there is no user root: add it first',
-  noRootRole: 'the user root does not have the role root: grant it first',
-  rootIsNeeded: 'the user root and its role are needed while authentication is on',
-  emptyUser: 'a user needs a name',
-  userExists: 'this user exists already',
-  userNotFound: 'there is no such user: quorate user list shows all',
-  emptyRole: 'a role needs a name',
-  roleExists: 'this role exists already',
-  roleNotFound: 'there is no such role: quorate role list shows all',
-  roleNotGranted: 'the user does not have this role',
-  invalidRange: 'this range has no keys',
-  permissionNotGranted: 'the role has no permission for exactly these names',
-};
 
 /** Calls about users and roles. */
 export abstract class AuthCalls extends OperatorCalls {
@@ -36,7 +25,9 @@ export abstract class AuthCalls extends OperatorCalls {
       options,
       result: (reply) => {
         if (reply.kind !== 'authChanged') return null;
-        return reply.fault === null || new QuorateError('BAD_REQUEST', messages[reply.fault]);
+        return (
+          reply.fault === null || new QuorateError('BAD_REQUEST', authFaultMessages[reply.fault])
+        );
       },
     }));
   }

@@ -11,15 +11,14 @@ import type { Reply } from '../../machine/commands/commands.js';
 import type { Compare, KeyOp } from '../../machine/commands/key-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { OperatorRequest } from '../../wire/client/client-messages.js';
-import type { ServerSession } from '../base/server-session.js';
 import { Args } from './args.js';
 import { operate, outcomeOf } from './context.js';
 import type { Actions } from './messages.js';
+import { changeUsers, type UserMeans } from './users.js';
 
 /** What an action works with. */
-export interface Means {
+export interface Means extends UserMeans {
   readonly replica: ReplicaApi;
-  readonly session: ServerSession;
   /** Largest value, bytes. */
   readonly recordBytesMax: number;
   /** Makes a backup. @returns the path at which the page can fetch it */
@@ -37,6 +36,7 @@ export const actions: Readonly<
   },
   setPolicy: (args, { replica }) =>
     done(replica, { type: 'setPolicy', text: args.text('text', 1000) }),
+  changeUsers,
   backup: (_, { backup }) => backup(),
 };
 

@@ -38,6 +38,12 @@ export class Args {
     throw wrong(name, `a list of at most ${lengthMax}`);
   }
 
+  oneOf<const T>(name: string, choices: readonly T[]): T {
+    const value = this.#given[name] as T;
+    if (choices.includes(value)) return value;
+    throw wrong(name, `one of ${choices.join(', ')}`);
+  }
+
   isNull(name: string): boolean {
     return this.#given[name] === null;
   }

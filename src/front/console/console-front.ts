@@ -41,6 +41,7 @@ import {
 import { streamQuestions } from './stream-questions.js';
 import { Tickets } from './tickets.js';
 import type { Timeline } from './timeline.js';
+import { userQuestions } from './users.js';
 import { Visitor } from './visitor.js';
 import { znodeSpace } from './znode-space.js';
 
@@ -62,6 +63,7 @@ const questions: ReadonlyMap<string, Question<unknown>> = new Map(
     ...keyQuestions(znodeSpace),
     ...streamQuestions,
     ...leaseQuestions,
+    ...userQuestions,
   }),
 );
 
@@ -296,7 +298,8 @@ export class ConsoleFront implements Front {
     request.socket.setTimeout(0);
     const from = request.socket.remoteAddress;
     log.info({ action: name, from }, 'an operator uses the console');
-    const means = { replica, session: visitor.session, recordBytesMax, backup: this.#backup };
+    const { session, logins } = visitor;
+    const means = { replica, session, logins, recordBytesMax, backup: this.#backup };
     const line = await actions[name as keyof typeof actions](args, means);
     this.#streams.refresh();
     return line;

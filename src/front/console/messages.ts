@@ -5,8 +5,10 @@
  * The interface is private: a server only talks to the page that it has served itself.
  */
 
+import type { AuthReport, Permission } from '../../machine/commands/auth-commands.js';
 import type { StreamState } from '../../machine/commands/commands.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
+import type { Names } from '../../machine/commands/permission-names.js';
 import type { ReplicaDetails } from '../../replica/api.js';
 import type {
   ClusterStatus,
@@ -154,6 +156,34 @@ export interface LockRow {
   }[];
 }
 
+/** `Names`, with the bytes of the name as a string. */
+type ShownNames = Omit<Names, 'name'> & { readonly name: string };
+
+/** A permission of a role. */
+export interface PermissionRow {
+  readonly access: Permission['access'];
+  /** Null: its range is neither one name nor a prefix. */
+  readonly names: ShownNames | null;
+  readonly range: { readonly space: string; readonly key: string; readonly end: string | null };
+}
+
+/** All users and roles. Their names are text, not bytes. */
+export interface Users extends Omit<AuthReport, 'roles'> {
+  readonly roles: readonly { readonly name: string; readonly permissions: PermissionRow[] }[];
+  /** What a permission can be for. */
+  readonly kinds: readonly Names['on'][];
+}
+
+/** A change of a user or a role. A user whose password is null logs in only by certificate. */
+export type UserChange =
+  | { kind: 'addUser'; user: string; password: string | null }
+  | { kind: 'setPassword'; user: string; password: string }
+  | { kind: 'deleteUser'; user: string }
+  | { kind: 'grantRole' | 'revokeRole'; user: string; role: string }
+  | { kind: 'addRole' | 'deleteRole'; role: string }
+  | ({ kind: 'grantPermission'; role: string; access: Permission['access'] } & ShownNames)
+  | ({ kind: 'revokePermission'; role: string } & PermissionRow['range']);
+
 /** The two trees of a cluster. */
 export type Space = 'keys' | 'znodes';
 
@@ -180,6 +210,7 @@ export interface Questions {
   ];
   locks: [object, { rows: readonly LockRow[]; isComplete: boolean }];
   leases: [{ from: string }, Part<LeaseRow> & { count: number }];
+  users: [object, Users];
 }
 
 /** Sets or deletes a key. */
@@ -198,6 +229,7 @@ export interface Actions {
   transfer: { name: string };
   remove: { name: string };
   setPolicy: { text: string };
+  changeUsers: UserChange;
   /** Answers with the path of a file, which can be fetched once. */
   backup: object;
 }

@@ -9,6 +9,7 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { type Credentials, type Gate, Pass } from '../base/gate.js';
+import type { LoginOptions } from '../base/logins.js';
 import type { ServerSession } from '../base/server-session.js';
 import type { Tickets } from './tickets.js';
 
@@ -46,6 +47,11 @@ export class Visitor {
     const pass = new Pass(this.#door.gate, 'console', this.#credentials);
     pass.denial(root);
     return this.#door.gate.sessionOf(pass.caller);
+  }
+
+  /** Hashes the passwords that the visitor sets. */
+  get logins(): LoginOptions {
+    return this.#door.gate.logins.options;
   }
 
   /** Why the visitor may not use the console; null: they may. The message tells the page what is

@@ -12,6 +12,7 @@ import {
   type AuthState,
   forKeys,
   isPasswordHash,
+  passwordBytesMax,
   root,
 } from '../../machine/commands/auth-commands.js';
 import type { LoginResult } from '../base/logins.js';
@@ -22,9 +23,6 @@ import { etcd, etcdError } from './etcd-errors.js';
 import { Empty, HeaderOnly } from './etcd-messages.js';
 
 const { failedPrecondition, invalidArgument, unknown } = statusCode;
-
-/** bcrypt ignores what comes after this many bytes. */
-const passwordBytesMax = 72;
 
 const invalidChange = etcd(invalidArgument, 'invalid auth management');
 

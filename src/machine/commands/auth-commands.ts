@@ -21,6 +21,9 @@ export const authNameBytesMax = 1024;
 /** Longest first key and end of a permission, bytes. Both must fit into one row of a snapshot. */
 export const permissionKeyBytesMax = 8192;
 
+/** Longest password, UTF-8 bytes. bcrypt would ignore the rest. */
+export const passwordBytesMax = 72;
+
 /** Whether a text is a password hash of bcrypt. */
 export function isPasswordHash(text: string): boolean {
   return /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/.test(text);
@@ -176,6 +179,22 @@ export const authFaults = [
 
 /** One of `authFaults`. */
 export type AuthFault = (typeof authFaults)[number];
+
+/** One line for an operator. */
+export const authFaultMessages: Readonly<Record<AuthFault, string>> = {
+  noRootUser: 'there is no user root: add it first',
+  noRootRole: 'the user root does not have the role root: grant it first',
+  rootIsNeeded: 'the user root and its role are needed while authentication is on',
+  emptyUser: 'a user needs a name',
+  userExists: 'this user exists already',
+  userNotFound: 'there is no such user: quorate user list shows all',
+  emptyRole: 'a role needs a name',
+  roleExists: 'this role exists already',
+  roleNotFound: 'there is no such role: quorate role list shows all',
+  roleNotGranted: 'the user does not have this role',
+  invalidRange: 'this range has no keys',
+  permissionNotGranted: 'the role has no permission for exactly these names',
+};
 
 /** The reply to `ChangeAuth`. */
 export interface AuthReply {
