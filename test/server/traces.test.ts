@@ -13,6 +13,7 @@ import { wantsTraces } from '../../src/server/traces/trace-settings.js';
 import { ConsoleStage } from '../console/console-stage.js';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
 import { Servers } from '../process/servers.js';
+import { soak } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 
 type Attributes = readonly { key: string; value: object }[];
@@ -178,6 +179,22 @@ test('a collector that never answers delays neither requests nor the stop', asyn
   assert.is(await server.stop(), 0);
   assert.is(stage.received[0]?.head, '/v1/traces application/x-protobuf blue');
   assert.match(stage.received.map(({ body }) => body).join(), 'quorate/write');
+});
+
+soak('a collector that refuses spans causes one warning, and so does OTLP by gRPC', async () => {
+  await using stage = await startStage((response) => response.writeHead(400).end());
+  const server = await stage.add('server1', { OTEL_BSP_MAX_EXPORT_BATCH_SIZE: '1' });
+  await (await stage.servers.client()).put('a', 'b');
+  const other = await stage.add('server2', { OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc' });
+  assert.equal([await other.stop(), await server.stop()], [0, 0]);
+  const warnings = [...server.lines, ...other.lines].filter(({ msg, level }) => {
+    return level === 40 && msg.startsWith('traces');
+  });
+  assert.ok(stage.received.length > 1);
+  assert.equal(
+    warnings.map(({ msg }) => msg.split(/[:,]/)[0]),
+    ['traces are lost', 'traces are off'],
+  );
 });
 
 test('a flood has few traces, and leaves room for those that clients have begun', async () => {
