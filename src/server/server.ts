@@ -148,9 +148,7 @@ export async function startServer(
     setAside: async () => {
       if (folder.membership !== null) await folder.setAside(folder.membership);
     },
-    repaired: (fault, giveUp) => {
-      return repairFolder(fault, { config, folder, log }, giveUp);
-    },
+    repaired: (fault, giveUp) => repairFolder(fault, { config, folder, log }, giveUp),
     close: async () => {
       backups?.stop();
       await http.close();
