@@ -90,3 +90,6 @@ export const counterMax = Number.MAX_SAFE_INTEGER;
 
 /** Highest revision of another store that a cluster can continue above. Half of all remain. */
 export const revisionSkippedMax = 2 ** 52;
+
+/** Longest name, password and token in a login, UTF-8 bytes. A token contains a name as JSON. */
+export const loginBytesMax = 16 * 1024;

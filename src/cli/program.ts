@@ -95,6 +95,14 @@ function bareProgram(): Command {
       'file with the secret of the cluster (default: QUORATE_SECRET_FILE)',
       readName,
     )
+    .option(
+      '--user <name>',
+      'log in; asks for the password unless QUORATE_PASSWORD is set',
+      readName,
+    )
+    .option('--tls-ca <file>', "connect by TLS, and trust this authority's certificate", readName)
+    .option('--tls-cert <file>', 'log in with this client certificate', readName)
+    .option('--tls-key <file>', 'private key of the client certificate', readName)
     .option('--json', 'print JSON, one object per line')
     .helpOption('-h, --help', 'show this help')
     .helpCommand('help [command]', 'show the help of a command')

@@ -2,14 +2,21 @@
  * Creates clients: checks the options, opens the network and waits for the first server.
  */
 
+import { QuorateError } from '../base/errors.js';
 import { Rng } from '../base/rng.js';
 import { backgroundClock } from '../transport/api/node-clock.js';
 import type { ClientDialer } from '../transport/api/transport.js';
 import { createClientDialer } from '../transport/clients/client-dialer.js';
 import { parseSecret } from '../transport/gate/network-secret.js';
+import type { Login } from '../wire/client/client-messages.js';
 import { Client } from './client.js';
 import { ClientCore, type ClientDeps } from './core.js';
-import { type ClientSettings, type ConnectOptions, settleOptions } from './options.js';
+import {
+  type ClientSettings,
+  type ConnectOptions,
+  settleOptions,
+  type TlsOptions,
+} from './options.js';
 import { abortReason } from './support/abort.js';
 
 export type { Client };
@@ -17,12 +24,15 @@ export type { Client };
 /**
  * Connects to a cluster through any of the given servers, or through a server of this process.
  * @throws QuorateError BAD_REQUEST if an option is wrong; NO_LEADER if no server answered within
- *   `timeoutMillis`; WRONG_CLUSTER if only another cluster did. If aborted, the signal's reason.
+ *   `timeoutMillis`; WRONG_CLUSTER if only another cluster did; UNAUTHENTICATED if the password is
+ *   wrong. If aborted, the signal's reason.
  */
 export async function connect(options?: ConnectOptions): Promise<Client> {
-  const { server, secret, signal, ...settings } = settleOptions(options);
+  const { server, secret, user, password, token, tls, signal, ...settings } =
+    settleOptions(options);
   const deps = {
-    dialer: server?.dialer() ?? dialerWith(secret),
+    login: loginOf(user, password, token),
+    dialer: server?.dialer() ?? dialerWith(secret, tls),
     clock: backgroundClock,
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
     awaited: holdProcess(),
@@ -38,7 +48,16 @@ export async function connectWith(
 ): Promise<Client> {
   const core = new ClientCore(settings, deps);
   const isFound = await core.start(settings.timeoutMillis, signal);
-  if (isFound && !signal?.aborted) return new Client(core);
+  if (isFound && !signal?.aborted) {
+    const client = new Client(core);
+    // A login has no reply of its own. If it is wrong, the server refuses this request.
+    if (deps.login !== undefined)
+      await client.status({ signal }).catch(async (error) => {
+        await core.end();
+        throw error;
+      });
+    return client;
+  }
   const where = settings.targets.join(', ');
   const limit = `${settings.timeoutMillis / 1000} s`;
   const error = core.link.unserved(`no server answered at ${where} within ${limit}`);
@@ -46,9 +65,20 @@ export async function connectWith(
   throw signal?.aborted ? abortReason(signal) : error;
 }
 
-function dialerWith(secret: string | undefined): ClientDialer {
+function loginOf(user?: string, password?: string, token?: string): Login | undefined {
+  if (user === undefined && password === undefined) return token === undefined ? token : { token };
+  if (user !== undefined && password !== undefined && token === undefined)
+    return { user, password };
+  throw new QuorateError('BAD_REQUEST', 'give user and password together, or only a token');
+}
+
+function dialerWith(secret: string | undefined, tls: TlsOptions | undefined): ClientDialer {
   const parsed = secret === undefined ? null : parseSecret(secret);
-  return createClientDialer({ secret: parsed }, { clock: backgroundClock });
+  try {
+    return createClientDialer({ secret: parsed, tls: tls ?? null }, { clock: backgroundClock });
+  } catch (error) {
+    throw new QuorateError('BAD_REQUEST', `tls: ${(error as Error).message}`);
+  }
 }
 
 /** The longest delay that Node's timers support. */

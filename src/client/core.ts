@@ -9,6 +9,7 @@ import { QuorateError } from '../base/errors.js';
 import type { Rng } from '../base/rng.js';
 import type { Command } from '../machine/commands/commands.js';
 import type { ClientDialer } from '../transport/api/transport.js';
+import type { Login } from '../wire/client/client-messages.js';
 import { encodeCommand } from '../wire/log/command-codec.js';
 import { ClusterBinding, type ClusterMove } from './link/cluster-binding.js';
 import { LeaderFinder } from './link/leader-finder.js';
@@ -30,6 +31,8 @@ const blockedMillis = 2 * tickMillis;
 /** What a client works with. */
 export interface ClientDeps {
   readonly dialer: ClientDialer;
+  /** @default the client does not log in */
+  readonly login?: Login | undefined;
   readonly clock: Clock;
   readonly rng: Rng;
   /** Called with true when a caller begins to wait for the client, and with false when none waits
@@ -69,7 +72,7 @@ export class ClientCore {
     const binding = new ClusterBinding(settings.clusterId);
     const link = new Link(
       settings,
-      { clock: runningClock, dialer, targets, binding },
+      { clock: runningClock, dialer, targets, binding, login: deps.login },
       {
         moved: (move) => this.#moved(move),
         opened: () => this.#opened(),

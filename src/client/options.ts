@@ -7,6 +7,7 @@ import {
   flag,
   having,
   type Kind,
+  objectOf,
   optional,
   optionsOf,
   orNull,
@@ -16,6 +17,8 @@ import {
   wrong,
 } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
+import { loginBytesMax } from '../base/limits.js';
+import { utf8Length } from '../base/utf8.js';
 import type { ClientDialer } from '../transport/api/transport.js';
 import { formatAddress, parseAddress } from '../wire/bytes/addresses.js';
 import { signal } from './arguments.js';
@@ -27,6 +30,15 @@ export interface LocalServer {
   readonly addresses: readonly string[];
   /** Connects to it without a socket, and to the other servers of its cluster. */
   dialer(): ClientDialer;
+}
+
+/** Certificates and a private key, as PEM. */
+export interface TlsOptions {
+  /** The authorities that sign the certificates of servers. @default those that Node trusts */
+  readonly ca?: string | undefined;
+  /** The client's certificate, whose common name is its user. @default none */
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
 }
 
 /** Options of `connect`. */
@@ -71,6 +83,15 @@ export interface ConnectOptions {
   readonly preferLeader?: boolean | undefined;
   /** The secret of a closed cluster: the text of its secret file. @default none */
   readonly secret?: string | undefined;
+  /** Logs in as this user, with `password`. The client then has only the permissions of that user,
+   * and needs no secret. @default none */
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+  /** Logs in with a token from `/v1/authenticate`. Each new connection needs a token that is still
+   * valid, so a program that runs for long should use a password or a certificate. @default none */
+  readonly token?: string | undefined;
+  /** Connects with certificates instead of the secret. @default none */
+  readonly tls?: TlsOptions | undefined;
   /** Aborts the attempt to connect. It has no effect on a connected client. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -101,6 +122,12 @@ const clusterId: Kind<string> = {
   read: (id) => (typeof id === 'string' && /^(any|[0-9a-f]{8,64})$/.test(id) ? id : undefined),
 };
 
+const ofLogin: Kind<string> = {
+  wants: `text of at most ${loginBytesMax} bytes`,
+  read: (given) =>
+    typeof given === 'string' && utf8Length(given) <= loginBytesMax ? given : undefined,
+};
+
 const readOptions = optionsOf<ConnectOptions>()({
   targets: stated(targets),
   server: stated(server),
@@ -117,6 +144,12 @@ const readOptions = optionsOf<ConnectOptions>()({
   groupRecordsMax: optional(wholeFrom(1, 10_000), 64),
   preferLeader: optional(flag),
   secret: optional(text),
+  user: optional(ofLogin),
+  password: optional(ofLogin),
+  token: optional(ofLogin),
+  tls: optional(
+    objectOf<TlsOptions>()({ ca: optional(text), cert: optional(text), key: optional(text) }),
+  ),
   signal: optional(signal),
 });
 
@@ -124,7 +157,10 @@ const readOptions = optionsOf<ConnectOptions>()({
 export type SettledOptions = ReturnType<typeof settleOptions>;
 
 /** The options that a connected client uses. */
-export type ClientSettings = Omit<SettledOptions, 'server' | 'secret' | 'signal'>;
+export type ClientSettings = Omit<
+  SettledOptions,
+  'server' | 'secret' | 'user' | 'password' | 'token' | 'tls' | 'signal'
+>;
 
 /**
  * Checks the options and fills in the defaults.

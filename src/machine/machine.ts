@@ -24,7 +24,7 @@ import { Alarms } from './cluster/alarms.js';
 import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
-import type { AuthBook } from './commands/auth-commands.js';
+import type { AuthBook, Caller } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
 import type { Alarm, Listings } from './commands/cluster-commands.js';
 import type {
@@ -326,6 +326,11 @@ export class Machine {
     return this.#parts.auth;
   }
 
+  /** Whose permissions the commands of a session need; null: none, or it does not exist. */
+  callerOf(session: number): Caller | null {
+    return this.#parts.sessions.callerOf(session);
+  }
+
   /** ZooKeeper's tree and sessions, read-only. */
   get znodes(): ZnodeBook {
     return this.#parts.znodes;
@@ -429,25 +434,22 @@ export class Machine {
     this.#timeMillis = meta.timeMillis;
   }
 
-  /** Permissions count as they are at the command's place in the log, not when it was sent. */
-  #denial({ session }: SessionTag, command: Command | PutOp): ErrorInfo | null {
-    const { auth, sessions } = this.#parts;
-    const caller = auth.state.tokenKey === null ? null : sessions.callerOf(session);
-    return caller === null ? null : auth.denial(caller, needOf(command));
-  }
-
   #perform(meta: ApplyMeta, command: Command | PutOp, tag: SessionTag | null): Reply {
     if (command.op === 'putEach') {
       const replies = command.puts.map((put) => this.#perform(meta, put, tag) as PutReply);
       return { kind: 'putEach', replies, index: meta.index, term: meta.term };
     }
-    const denial = tag === null ? null : this.#denial(tag, command);
+    // Permissions count as they are at the command's place in the log, not when it was sent.
+    const { auth, idempotency } = this.#parts;
+    const caller = tag === null || auth.state.tokenKey === null ? null : this.callerOf(tag.session);
+    const denial = caller === null ? null : auth.denial(caller, needOf(command));
     if (denial !== null) return refusedWith(meta, denial);
     const alarm = this.#parts.alarms.fault(command);
     if (alarm !== null) {
       // What is wrong with a transaction itself is reported first, as in etcd.
       return refusedWith(meta, (command.op === 'txn' && keyOpFault(command)) || alarm);
     }
+    if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     return part.apply(meta, command as never);
   }

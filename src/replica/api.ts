@@ -177,6 +177,7 @@ export type StateView = Pick<
   | 'listings'
   | 'policy'
   | 'auth'
+  | 'callerOf'
   | 'history'
 >;
 

@@ -36,7 +36,8 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const { log, meters, timeline, usages, sockets, saslUsers } = deps;
   const { recordBytesMax } = config;
   const hasSecret = config.secret !== null;
-  const shared = { clock: nodeClock, log, meters, hostNames: hostNamesOf(config) };
+  const gate = () => grpc.gate;
+  const shared = { clock: nodeClock, log, meters, gate, hostNames: hostNamesOf(config) };
   const page: ConsoleFront = new ConsoleFront({
     ...shared,
     timeline,
@@ -44,13 +45,13 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     hasSecret,
     hasTls: config.tls || config.certFile !== null,
     recordBytesMax,
-    gate: () => grpc.gate,
     files: pageFiles,
     backup: () => temporaryBackup(config.cluster, (file) => saveByCommand(file, config, deps)),
   });
   // A program that runs the server can read its data folder anyway.
-  const isRoot = (stream: ClientStream) => hasSecret || stream.isInProcess === true;
-  const consoleLink = (): string | null => page.link();
+  const isRoot = (stream: ClientStream) =>
+    stream.proof?.hasSecret === true || stream.isInProcess === true;
+  const consoleLink = (hasToken: boolean): string | null => page.link(hasToken);
   const native = new NativeFront({ recordBytesMax }, { ...shared, isRoot, consoleLink });
   const http = new HttpFront({ ...shared, usages });
   const zooKeeper = createZooKeeperFront(config, { ...shared, sockets, saslUsers });
@@ -60,7 +61,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     logins: nodeLogins(config, shared),
     apis: (backend) => [...apisOf(config, backend), adminServerOf(config, zooKeeper, backend)],
     pages: (request, response, client) =>
-      http.answers(request, response) || page.answers(request, response, client),
+      http.answers(request, response, client) || page.answers(request, response, client),
   });
   // The console ends its streams before their connections are closed.
   const all: readonly Front[] = [native, http, page, grpc, zooKeeper];

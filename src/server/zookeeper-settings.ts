@@ -8,7 +8,9 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { QuorateError } from '../base/errors.js';
-import type { Api, Backend } from '../front/grpc/api.js';
+import { type Credentials, Pass } from '../front/base/gate.js';
+import type { Api, Backend, Page } from '../front/grpc/api.js';
+import { needOfWord } from '../front/zookeeper/monitoring.js';
 import { ZooKeeperFront } from '../front/zookeeper/zookeeper-front.js';
 import type { ZooKeeperDeps } from '../front/zookeeper/zookeeper-ports.js';
 import type { ClientPath } from '../grpc/methods.js';
@@ -22,7 +24,7 @@ const socketShare = 0.9;
 const heapShare = 0.2;
 
 /** What the front end gets from the server. */
-interface Given extends Pick<ZooKeeperDeps, 'clock' | 'log' | 'meters' | 'saslUsers'> {
+interface Given extends Pick<ZooKeeperDeps, 'clock' | 'log' | 'meters' | 'gate' | 'saslUsers'> {
   /** Most open connections of all kinds. */
   readonly sockets: number;
 }
@@ -54,20 +56,33 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
   });
 }
 
-/** The pages of the AdminServer. HTTP is also served to clients that must log in first, but these
- * pages have no login. So they follow the rules of the four-letter words (zookeeper-access.ts). */
+/** The pages of the AdminServer. HTTP is also served to clients that must log in first, but some of
+ * these pages need no login. So they follow the rules of the four-letter words. */
 export function adminServerOf(
   config: Pick<ServerConfig, 'zookeeperOpen' | 'tls' | 'trustedCaFile' | 'secret'>,
   { pages }: Pick<ZooKeeperFront, 'pages'>,
-  { replica }: Pick<Backend, 'replica'>,
+  { gate }: Pick<Backend, 'gate'>,
 ): Api {
   // With authorities, a client of HTTP has already shown its certificate.
   const servesAll = config.zookeeperOpen || config.tls || config.trustedCaFile !== null;
-  const isClosed = () => config.secret !== null || replica.auth?.state.tokenKey != null;
+  const isClosed = () => config.secret !== null || gate.hasUsers;
   const error = "only clients on the server's machine are served: see zookeeper-open";
   const guarded = Object.entries(pages).map(([path, page]) => {
-    const answer = (_: unknown, { isOnThisHost }: ClientPath) =>
-      servesAll || isOnThisHost || !isClosed() ? page() : { status: 403, body: { error } };
+    const word = path.slice('/commands/'.length);
+    const need = needOfWord(word);
+    const answer = (_: unknown, client: ClientPath, token: Credentials['token']): Page => {
+      if (!servesAll && !client.isOnThisHost && isClosed()) return { status: 403, body: { error } };
+      const pass = new Pass(gate, 'zookeeper', { client, token });
+      const denial =
+        need &&
+        gate.hasUsers &&
+        gate.decide(
+          pass,
+          word,
+          pass.denial(() => need),
+        );
+      return denial ? { status: 403, body: { error: denial.message } } : page();
+    };
     return [path, answer] as const;
   });
   return { services: {}, jsonPaths: {}, isStrict: false, pages: Object.fromEntries(guarded) };

@@ -89,12 +89,16 @@ test('an operator with the secret manages users, and replaces a lost password', 
     assert.is(shown.length, 4, 'etcd shows no permission for streams');
   }));
 
-test('without a secret, the command does not lock itself out', () =>
+test('without a secret, the command logs in', () =>
   withFolder(async (data) => {
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
-    const target = ['-t', server.addresses[0] as string];
-    assert.match(await run(['auth', 'enable', ...target]), /^without a secret/);
-    assert.is(await run(['auth', 'status', ...target]), 'authentication is off');
+    const quorate = (line: string) =>
+      run([...line.split(' '), '-t', server.addresses[0] as string]);
+    const { password } = JSON.parse(await quorate('auth enable --json'));
+    assert.match(await quorate('auth status'), /log in.*--user/);
+    process.env['QUORATE_PASSWORD'] = password;
+    assert.is(await quorate('auth status --user root'), 'authentication is on');
+    assert.match(await quorate('auth status --user ann'), /^wrong name or password/);
   }));
 
 test.run();

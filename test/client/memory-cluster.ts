@@ -5,7 +5,6 @@
  */
 
 import * as assert from 'uvu/assert';
-
 import type { Clock } from '../../src/base/clock.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
@@ -30,6 +29,7 @@ import type {
   StreamRecord,
 } from '../../src/wire/client/client-messages.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
+import { testGate } from '../front/test-gate.js';
 import { entry } from '../raft/lone-core.js';
 import type { MemoryBackup } from './memory-backup.js';
 import { type MemoryStream, streamPair } from './memory-stream.js';
@@ -138,7 +138,8 @@ export class MemoryCluster implements ClientDialer {
       const error = (): ErrorInfo | null => this.readError?.(address) ?? null;
       const watched = new WatchedServer(clock, this.machine, error);
       const replica = this.#replica(address, watched);
-      const front = new NativeFront(options, { clock, log: quietLog });
+      const access = { gate: testGate(replica, clock), isRoot: () => true };
+      const front = new NativeFront(options, { clock, log: quietLog, ...access });
       front.serve(replica);
       this.servers.set(address, {
         front,

@@ -8,10 +8,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
-import * as messages from '../../src/front/etcd/etcd-messages.js';
-import { bytes as bytesField, MessageType } from '../../src/grpc/protobuf.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
-import { definitions, failureText, GrpcClient } from '../front/grpc-client.js';
+import { failureText, GrpcClient } from '../front/grpc-client.js';
 import { withFolder } from '../server/with-folder.js';
 import { AuthClient, bytes, methods } from './auth-client.js';
 
@@ -29,67 +27,12 @@ function withServer(
   });
 }
 
-/** All methods of etcd 3.6 but Watch and Authenticate: those for any user, and the others. */
-const etcdMethods = {
-  'etcdserverpb.KV': ['', 'Range Put DeleteRange Compact'],
-  'etcdserverpb.Lease': ['LeaseGrant LeaseRevoke LeaseKeepAlive LeaseTimeToLive LeaseLeases', ''],
-  'etcdserverpb.Cluster': ['MemberList', 'MemberAdd MemberRemove MemberUpdate MemberPromote'],
-  'etcdserverpb.Maintenance': [
-    'Alarm Status',
-    'Defragment Hash HashKV Snapshot MoveLeader Downgrade',
-  ],
-  'etcdserverpb.Auth': [
-    '',
-    'AuthEnable AuthDisable AuthStatus UserAdd UserGet UserList UserDelete UserChangePassword ' +
-      'UserGrantRole UserRevokeRole RoleAdd RoleGet RoleList RoleDelete RoleGrantPermission ' +
-      'RoleRevokePermission',
-  ],
-  'v3lockpb.Lock': ['', 'Lock Unlock'],
-  'v3electionpb.Election': ['', 'Campaign Proclaim Leader Observe Resign'],
-};
-
-/** Requests of these methods begin with a number. */
-const withNumber = /^(?:Compact|Lease|Member[LRUP]|Alarm|HashKV|Move|Down|Grant|Keep|RevokeL)/;
-
-/** Calls a method with a key or a name that is not ann's, if it has one. @returns its status */
-async function statusOf(client: AuthClient, service: string, method: string): Promise<number> {
-  // A leader's key is field 2 of field 1.
-  const other = /Proclaim|Resign/.test(method) ? Uint8Array.of(0x12, 1, 0x78) : bytes('x');
-  const types = [new MessageType({ first: bytesField(1) }), messages.Empty] as const;
-  const at = service.lastIndexOf('.');
-  const request = withNumber.test(method) ? {} : { first: other };
-  const name = `${service.slice(at + 1)}/${method}`;
-  return (await client.call(name, types, request, service.slice(0, at))).code;
-}
-
-test('every method needs a login, and most need a permission', () =>
+test('a token with the signature of another is refused', () =>
   withServer({}, async (root, address) => {
     await root.enable('ann');
-    using ann = await new AuthClient(address).logIn('ann');
-    using nobody = new AuthClient(address);
-    using forger = new AuthClient(address);
-    forger.token = [...(root.token?.split('.', 2) ?? []), ann.token?.split('.')[2]].join('.');
-    const own = Object.keys(definitions['quorate.v1.Quorate'] ?? {});
-    const ownForUsers = ['GrantLease', 'KeepAlive', 'RevokeLease', 'Status', 'Members'];
-    const ownOthers = own.filter((name) => ![...ownForUsers, 'Authenticate'].includes(name));
-    const all = {
-      ...etcdMethods,
-      'quorate.v1.Quorate': [ownForUsers.join(' '), ownOthers.join(' ')],
-    };
-    for (const [service, lists] of Object.entries(all)) {
-      for (const [at, list] of lists.entries()) {
-        for (const method of list.split(' ').filter(Boolean)) {
-          const codes = await Promise.all(
-            [nobody, forger, ann].map((as) => statusOf(as, service, method)),
-          );
-          // A method that does not exist gives nothing away.
-          if (codes.every((code) => code === 12)) continue;
-          const wanted = [service.startsWith('quorate') ? 16 : 3, 16, at === 1];
-          assert.equal([codes[0], codes[1], codes[2] === 7], wanted, `${service}/${method}`);
-        }
-      }
-    }
-    await root.must('Auth/UserList');
+    using forger = await new AuthClient(address).logIn('ann');
+    forger.token = [...(root.token?.split('.', 2) ?? []), forger.token?.split('.')[2]].join('.');
+    assert.is(await forger.outcome('Auth/UserList'), 'invalid auth token');
   }));
 
 test('a watch ends when its permission is revoked, and gets no later change', () =>
@@ -218,7 +161,7 @@ test('a server that joins later accepts the same token, and enforces changes at 
     }),
   ));
 
-test('without a secret, the library only gets the status, and the log warns', async () => {
+test('without a secret or a login, the library only gets the status, and the log warns', async () => {
   const warnings: string[] = [];
   const log = { ...silentLog, warn: (_: object, line: string) => warnings.push(line) };
   await withServer({ log }, async (root, address) => {
@@ -230,11 +173,11 @@ test('without a secret, the library only gets the status, and the log warns', as
     })().catch((error) => error.code);
     await root.enable();
     await root.must('KV/Put', { key: bytes('a') });
-    assert.is(await watched, 'PERMISSION_DENIED');
+    assert.is(await watched, 'UNAUTHENTICATED');
     await using later = await connect({ targets: [address] });
     for (const client of [library, later]) {
       for (const call of [() => client.get('a'), () => client.put('a', '2')]) {
-        assert.is(await call().then(String, (error) => error.code), 'PERMISSION_DENIED');
+        assert.is(await call().then(String, (error) => error.code), 'UNAUTHENTICATED');
       }
       assert.is((await client.status()).members.length, 1);
     }

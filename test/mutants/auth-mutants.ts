@@ -7,6 +7,7 @@ import type { Mutant } from './mutant.js';
 const auth = 'src/machine/auth/auth.ts';
 const needs = 'src/machine/commands/built-commands.ts';
 const gate = 'src/front/base/gate.ts';
+const native = 'src/front/native/native-access.ts';
 const logins = 'src/front/base/logins.ts';
 const guard = 'src/front/grpc/guarded-calls.ts';
 const passwords = 'src/server/auth/passwords.ts';
@@ -14,6 +15,9 @@ const passwords = 'src/server/auth/passwords.ts';
 const inMachine = (test: string) => ({ file: 'machine/auth.test.ts', test });
 const atGate = (test: string) => ({ file: 'front/gate.test.ts', test });
 const atServer = (test: string) => ({ file: 'etcd/auth.test.ts', test });
+const inTable = { file: 'access/table.test.ts', test: 'exactly those' };
+const ofLogins = (test: string) => ({ file: 'access/logins.test.ts', test });
+const inWorlds = { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' };
 const ofPasswords = (test: string) => ({ file: 'server/passwords.test.ts', test });
 
 const rows: readonly Omit<Mutant, 'traps'>[] = [
@@ -150,7 +154,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: guard,
     from: 'guard.rules[name] ?? needsRoot',
     to: "guard.rules[name] ?? ('user' as Rule)",
-    killer: atServer('every method needs'),
+    killer: inTable,
     why: 'any user takes a snapshot, or removes members',
   },
   {
@@ -166,7 +170,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/server/auth/node-logins.ts',
     from: ' || !timingSafeEqual(given, right)',
     to: '',
-    killer: atServer('every method needs'),
+    killer: atServer('signature of another'),
     why: 'anyone writes a token for root',
   },
   {
@@ -180,7 +184,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'auth-library-is-root',
     file: 'src/server/fronts.ts',
-    from: 'hasSecret || stream.isInProcess === true',
+    from: 'stream.proof?.hasSecret === true',
     to: 'stream.isOnThisHost',
     killer: atServer('only gets the status'),
     why: 'the library gets around the users of an open cluster',
@@ -216,6 +220,110 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     to: 'remember(',
     killer: ofPasswords('makes no other one right'),
     why: 'any password works the second time',
+  },
+  {
+    name: 'auth-spaces-mixed',
+    file: auth,
+    from: 'one.space === space && ',
+    to: '',
+    killer: inMachine('their own permissions'),
+    why: 'a permission for keys allows the streams of the same names',
+  },
+  {
+    name: 'auth-lease-index-stale',
+    file: 'src/machine/leases/leases.ts',
+    from: 'this.#sortedKeys.get(id)?.set(key.key, key);',
+    to: '',
+    killer: inMachine('a large lease'),
+    why: 'a user revokes a large lease, to which another has attached a key',
+  },
+  {
+    name: 'auth-idempotency-shared',
+    file: 'src/machine/machine.ts',
+    from: 'command, caller?.name)',
+    to: 'command)',
+    killer: ofLogins('idempotency key of another'),
+    why: 'a user gets the reply to the write of another',
+  },
+  {
+    name: 'auth-foreign-session',
+    file: native,
+    from: 'if (this.#owns(command)) return',
+    to: 'return',
+    killer: ofLogins('idempotency key of another'),
+    why: 'a user writes as root, in a session whose number it has guessed',
+  },
+  {
+    name: 'auth-native-reader-stays',
+    file: native,
+    from: 'return earlier.some(isLost);',
+    to: 'return false;',
+    killer: inWorlds,
+    why: 'a watch or a follow of the library goes on without its permission',
+  },
+  {
+    name: 'auth-native-read-checked-once',
+    file: 'src/front/native/native-connection.ts',
+    from: 'showsData ? this.#deps.access.denial(request, null) : null',
+    to: 'null as ErrorInfo | null',
+    killer: inWorlds,
+    why: 'a follower answers a read after the entry that revokes it',
+  },
+  {
+    name: 'auth-link-for-any-user',
+    file: 'src/front/console/console-front.ts',
+    from: 'hasSecret && hasToken',
+    to: 'hasSecret',
+    killer: ofLogins('only its user'),
+    why: 'any user gets a link that signs it in as root',
+  },
+  {
+    name: 'auth-wait-outlives-permission',
+    file: 'src/front/quorate/lock-methods.ts',
+    from: '  checkWhileWaiting(call);\n',
+    to: '',
+    killer: ofLogins('waits for a lock'),
+    why: 'a user gets a lock after its permission was revoked',
+  },
+  {
+    name: 'auth-any-digest-is-a-user',
+    file: gate,
+    from: 'if (outcome.value) this.#proved',
+    to: 'this.#proved',
+    killer: ofLogins('only with its password'),
+    why: 'a client of ZooKeeper is root with any password',
+  },
+  {
+    name: 'auth-znode-write-unchecked',
+    file: 'src/machine/znodes/znode-ops.ts',
+    from: 'context.isPermitted?.(needOf(op)) === false',
+    to: 'false',
+    killer: inWorlds,
+    why: 'a znode is written after the permission was revoked',
+  },
+  {
+    name: 'auth-znode-event-unchecked',
+    file: 'src/front/zookeeper/watches.ts',
+    from: 'isInAcl && watcher.access.mayRead(path)',
+    to: 'isInAcl',
+    killer: inWorlds,
+    why: 'a watch of ZooKeeper goes on without its permission',
+  },
+  {
+    name: 'auth-znode-user-not-saved',
+    file: 'src/machine/znodes/znodes.ts',
+    from: 'row.identities, row.caller)',
+    to: 'row.identities)',
+    killer: inWorlds,
+    why: 'after a snapshot, servers disagree about the user of a session',
+  },
+  {
+    name: 'auth-space-not-saved',
+    file: 'src/machine/auth/auth.ts',
+    from: '[...permissions, copyOf(row)]',
+    to: '[...permissions, copyOf({ access: row.access, key: row.key, end: row.end })]',
+    killer: inWorlds,
+    why: 'after a snapshot or a restore, a permission for a stream allows a key',
   },
 ];
 

@@ -32,7 +32,14 @@ function pagesOf(log: CollectedLog): string {
 
 function frontFor(log: CollectedLog): HttpFront {
   const meters = new Meters(nodeClock);
-  return new HttpFront({ clock: nodeClock, log, meters, usages: () => [], hostNames: [] });
+  return new HttpFront({
+    clock: nodeClock,
+    log,
+    meters,
+    usages: () => [],
+    hostNames: [],
+    gate: () => null,
+  });
 }
 
 async function ask(url: string, method = 'GET'): Promise<readonly [number, string]> {

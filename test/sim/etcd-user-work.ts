@@ -55,7 +55,8 @@ export class EtcdUserWork {
   /** The operator's next step. It sees the model, so it knows which calls have failed. */
   operate(): void {
     const { rng, world } = this.#operator;
-    const { facts, admitsGuest } = world.checkers.model.auth;
+    const { auth } = world.checkers.model;
+    const { facts } = auth;
     const missing = ['root', guest].find((name) => !facts.has(`user ${name}`));
     if (missing !== undefined) {
       const options = { no_password: true };
@@ -66,7 +67,7 @@ export class EtcdUserWork {
     } else if (!facts.has('on')) this.#change('AuthEnable', Empty, {});
     else if (rng.below(changesEvery) > 0) {
       this.#operator.call(rpcs.put, { key, value: text(this.#operator.text()) }, {});
-    } else if (admitsGuest) this.#revoke();
+    } else if (auth.admitsGuest('keys')) this.#revoke();
     else {
       this.#grantRole(guest);
       const request = { name: guest, perm: { permType: 2, key } };
@@ -155,12 +156,12 @@ export class EtcdUserWork {
 
   #hadAccess(what: string, first: Index, last: Index): void {
     const { auth } = this.#guest.world.checkers.model;
-    demand(auth.was(true, first, last), () => `the guest ${what} without its permission`);
+    demand(auth.was('keys', true, first, last), () => `the guest ${what} without its permission`);
   }
 
   #failed(failure: Failure, { index }: Since): void {
     const { auth } = this.#guest.world.checkers.model;
-    const isRight = failure !== 'denied' || auth.was(false, index);
+    const isRight = failure !== 'denied' || auth.was('keys', false, index);
     demand(isRight, () => `the guest was denied, and has had its permission since entry ${index}`);
   }
 }

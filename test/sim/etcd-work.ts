@@ -13,6 +13,7 @@ import { EtcdKeyWork } from './etcd-key-work.js';
 import { EtcdLockWork } from './etcd-lock-work.js';
 import { EtcdUserWork } from './etcd-user-work.js';
 import { EtcdWatchWork } from './etcd-watch-work.js';
+import { GuestWork } from './guest-work.js';
 import { etcdClass, usersClass } from './swarm.js';
 import type { World } from './world.js';
 
@@ -40,6 +41,7 @@ export class EtcdWork {
   readonly #clients: EtcdClient[] = [];
   readonly #programs: Program[] = [];
   readonly #headers = new HeaderChecker();
+  #guestWork: GuestWork | null = null;
   #isResting = false;
 
   constructor(world: World) {
@@ -65,6 +67,9 @@ export class EtcdWork {
     const users = new EtcdUserWork(operator, client);
     this.#repeat(operator, () => this.#isFree(operator) && users.operate());
     this.#repeat(client, () => this.#isFree(client) && users.visit());
+    const guestWork = new GuestWork(this.#world, client.host);
+    this.#guestWork = guestWork;
+    this.#repeat(client, () => this.#isResting || guestWork.step());
   }
 
   /** The faults end. The clients only complete what is open. */
@@ -87,6 +92,7 @@ export class EtcdWork {
   /** Ends all clients. */
   finish(): void {
     for (const client of this.#clients) client.die();
+    this.#guestWork?.die();
   }
 
   /** How long any of the clients still considers a lease valid, milliseconds. */

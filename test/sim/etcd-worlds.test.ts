@@ -10,7 +10,14 @@ import { sample } from '../soak.js';
 import { calmSwarm } from './many-servers.js';
 import { Marks } from './marks.js';
 import { inMacroTask } from './scheduler.js';
-import { etcdClass, type FaultClass, overlapClass, usersClass } from './swarm.js';
+import {
+  etcdClass,
+  type FaultClass,
+  overlapClass,
+  restoreClass,
+  usersClass,
+  zooKeeperClass,
+} from './swarm.js';
 import { World } from './world.js';
 
 const servers = 3;
@@ -22,7 +29,7 @@ const worlds = sample(process.env['MUTANT'] === undefined ? 4 : 30, 30);
 /** The faults of the worlds, in turn. */
 const mixes: readonly (readonly FaultClass[])[] = [
   ['crash', 'restart', 'leadercut', 'break'],
-  ['power', 'partition', 'oneway', 'transfer', usersClass],
+  ['power', 'partition', 'oneway', 'transfer', usersClass, zooKeeperClass, restoreClass],
 ];
 
 function play(seed: number): World {
@@ -60,6 +67,8 @@ test('clients of etcd get what they are promised, while servers fail', async () 
     'etcd lock passed on',
     'puts shared an entry',
     'etcd watch lost its permission',
+    'native reader lost its permission',
+    'zookeeper guest denied',
     'session command repeated',
     'lease expired',
   ] as const;

@@ -158,7 +158,7 @@ export class MachineModel {
   readonly leases = new LeaseModel();
   readonly store = new KeyModel(this.leases.leases);
   readonly groups = new GroupModel(this.leases.leases, this.streams);
-  readonly znodes = new ZnodeModel(this.leases);
+  readonly znodes = new ZnodeModel(this.leases, this.auth);
   /** For each entry that repeated an idempotency key, the entry whose reply it got. */
   readonly repeats = new Map<Index, Index>();
   /** The last entry that used up an idempotency key. */
@@ -182,6 +182,8 @@ export class MachineModel {
   readonly #revisionAt: number[] = [];
   /** The index of the entry that created each revision. */
   readonly #madeBy: Index[] = [];
+  /** The same for each zxid. */
+  readonly #zxidsMadeBy: Index[] = [0];
 
   get revision(): number {
     return this.store.revision;
@@ -197,6 +199,11 @@ export class MachineModel {
     return this.#madeBy[revision] ?? 0;
   }
 
+  /** The entry that created a zxid; 0: none. */
+  indexOfZxid(zxid: number): Index {
+    return this.#zxidsMadeBy[zxid] ?? 0;
+  }
+
   /** Applies an entry. @returns the expected reply as a string; null for no command. */
   apply({ index, term, timeMillis }: ApplyMeta, command: Command | null): string | null {
     this.leases.begin();
@@ -204,6 +211,7 @@ export class MachineModel {
     this.groups.delivered = [];
     this.#millis = timeMillis;
     const word = command === null ? null : this.#reply(index, term, command);
+    while (this.#zxidsMadeBy.length <= this.znodes.zxid) this.#zxidsMadeBy.push(index);
     this.#revisionAt[index] = this.revision;
     for (let made = this.revisionAt(index - 1) + 1; made <= this.revision; made++) {
       this.#madeBy[made] = index;
@@ -252,7 +260,8 @@ export class MachineModel {
       if (tag.sequence < session.acknowledged) return `refused REPLY_FORGOTTEN ${index} `;
       return session.replies.get(tag.sequence) as string;
     }
-    const isDenied = session.isGuest && !this.auth.admitsGuest;
+    const isDenied =
+      session.isGuest && !this.auth.admitsGuest(command.op === 'append' ? 'streams' : 'keys');
     const word = isDenied ? deniedWord(index, command) : this.#do(index, term, command);
     session.replies.set(tag.sequence, word);
     session.next += 1;

@@ -111,6 +111,8 @@ export const markNames = [
   'zookeeper write of an old connection',
   'puts shared an entry',
   'etcd watch lost its permission',
+  'native reader lost its permission',
+  'zookeeper guest denied',
 ] as const;
 
 /** The name of a mark. */

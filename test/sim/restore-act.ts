@@ -5,17 +5,19 @@
  *
  * What must hold: a client's write is done in its own cluster, or in the one that replaced it. A
  * watch or follow across a restore ends with an error, unless everything it delivered is in the
- * backup: then it continues without gaps.
+ * backup: then it continues without gaps. A permission that was revoked before stays revoked.
  */
 
 import type { QuorateError } from '../../src/base/errors.js';
 import { Client } from '../../src/client/client.js';
 import { ClientCore } from '../../src/client/core.js';
 import { settleOptions } from '../../src/client/options.js';
+import { named, toRead } from '../../src/machine/commands/auth-commands.js';
 import type { Machine } from '../../src/machine/machine.js';
 import type { Entry } from '../../src/raft/types.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { MemoryBackup } from '../client/memory-backup.js';
+import { guarded, guest } from './auth-model.js';
 import { ForeignCluster } from './foreign-cluster.js';
 import { textOf } from './machine-model.js';
 import { simDialer } from './sim-dialer.js';
@@ -101,6 +103,7 @@ export class RestoreAct {
     const isCopy = rng.below(2) === 0;
     trace.event(isCopy ? 'a copy of the lost cluster' : 'a cluster in the place of the lost one');
     const next = new ForeignCluster(this.#world, 'heir', 'e'.repeat(64), backup);
+    this.#checkGuest(next.cluster.machine);
     if (!isCopy) next.cluster.replaces = [backup.lost];
     const own = rng.below(hosts.length);
     for (const [at, { address, number }] of hosts.entries()) {
@@ -132,6 +135,21 @@ export class RestoreAct {
     }
     for (const { from, reader } of follows) {
       this.#validate(reader, { from, kept, texts: isCopy ? null : texts });
+    }
+  }
+
+  /** No permission changes in this act, so the restored cluster must give the guest the same. */
+  #checkGuest({ auth }: Machine): void {
+    const { model } = this.#world.checkers;
+    const ranges = {
+      keys: { key: Buffer.from('secret'), end: null },
+      streams: named('streams', 'secret'),
+      znodes: named('znodes', '/a'),
+    };
+    for (const what of guarded) {
+      const denial = auth.denial({ name: guest, passwordIndex: 0 }, [toRead(ranges[what])]);
+      const isSame = (denial === null) === model.auth.admitsGuest(what);
+      demand(isSame, () => `the restore has changed the guest's permission for ${what}`);
     }
   }
 

@@ -4,7 +4,8 @@
  * those in transit are lost when the connection breaks.
  */
 
-import type { ClientStream } from '../../src/transport/api/transport.js';
+import type { ClientProof, ClientStream } from '../../src/transport/api/transport.js';
+import { guest } from './auth-model.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';
 
@@ -46,6 +47,13 @@ export class SimClientStream implements ClientStream, EndEvents {
     this.#heardMillis = end.process.monotonicMillis();
     this.#options = options;
     end.events = this;
+  }
+
+  /** A certificate names the guest. All other clients have the secret. */
+  get proof(): ClientProof {
+    const hasSecret = !this.#end.other.process.name.startsWith(guest);
+    const certifiedName = hasSecret ? undefined : guest;
+    return { host: this.clientId, hasSecret, certifiedName, needsLogin: false };
   }
 
   /** There are no keepalives here, so a busy server is considered dead. */

@@ -12,12 +12,14 @@ import type { Log } from '../../src/base/log.js';
 import { Meters } from '../../src/base/meters.js';
 import { Rng } from '../../src/base/rng.js';
 import type { Front } from '../../src/front/base/front.js';
+import type { Gate } from '../../src/front/base/gate.js';
 import { etcdApi } from '../../src/front/etcd/etcd-api.js';
 import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
 import { ZooKeeperFront } from '../../src/front/zookeeper/zookeeper-front.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
+import { testGate } from '../front/test-gate.js';
 import { guest } from './auth-model.js';
 import type { ConnectionEnd } from './connection.js';
 import type { Network, Protocol } from './network.js';
@@ -39,13 +41,15 @@ interface Hosted {
   readonly accept: (socket: Socket, user: string | undefined) => void;
 }
 
-const fronts: Readonly<Record<Protocol, (deps: FrontDeps) => Hosted>> = {
+const fronts: Readonly<Record<Protocol, (deps: FrontDeps, gate: () => Gate | null) => Hosted>> = {
   etcd: etcdFront,
   zookeeper: zooKeeperFront,
 };
 
 /** These front ends of one run of a server. */
 export class SimFronts {
+  /** For all front ends of the server. */
+  gate: () => Gate | null;
   readonly #network: Network;
   readonly #hasUsers: boolean;
   readonly #hosted = new Map<string, Hosted>();
@@ -53,17 +57,20 @@ export class SimFronts {
   constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
     this.#network = deps.network;
     this.#hasUsers = kinds.has(usersClass);
+    this.gate = testGate(replica, deps.process);
     for (const [protocol, create] of Object.entries(fronts)) {
       if (!kinds.has(protocol as Protocol)) continue;
-      const hosted = create(deps);
-      hosted.front.serve(replica);
+      const hosted = create(deps, () => this.gate());
+      const { front } = hosted;
+      front.serve(replica);
+      if (front instanceof GrpcFront) this.gate = () => front.gate;
       this.#hosted.set(protocol, hosted);
     }
   }
 
   accept(protocol: Protocol, end: ConnectionEnd): void {
     const socket = new SimSocket(end, this.#network);
-    const user = end.other.process.name === guest ? guest : 'root';
+    const user = end.other.process.name.startsWith(guest) ? guest : 'root';
     const { accept } = this.#hosted.get(protocol) as Hosted;
     accept(socket as unknown as Socket, this.#hasUsers ? user : undefined);
   }
@@ -104,18 +111,21 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
   };
 }
 
-function zooKeeperFront({ process: clock, log }: FrontDeps): Hosted {
+function zooKeeperFront({ process: clock, log }: FrontDeps, gate: () => Gate | null): Hosted {
   const rng = new Rng(clock.number);
   const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 1000, heldBytesMax: 2 ** 24 };
   const front = new ZooKeeperFront(
     { timeoutMillisMin: 1000, timeoutMillisMax: 40_000, ...limits },
     {
-      ...{ clock, log, meters: new Meters(clock), superDigest: null, saslUsers: null },
+      ...{ clock, log, gate, meters: new Meters(clock), superDigest: null, saslUsers: null },
       hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
       randomBytes: (length) => Uint8Array.from({ length }, () => rng.below(256)),
       describe: () => ({}),
     },
   );
   const client = { remoteAddress: 'a client', isOnThisHost: false, identities: [] };
-  return { front, accept: (socket) => front.accept(socket, client) };
+  return {
+    front,
+    accept: (socket, certifiedName) => front.accept(socket, { ...client, certifiedName }),
+  };
 }

@@ -30,7 +30,7 @@ import { createWal, type OpenedWal, openWal } from '../../src/storage/log/open-w
 import type { WalDeps, WalOptions } from '../../src/storage/log/wal-options.js';
 import { openIncoming } from '../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../src/storage/snapshots/installing.js';
-import type { Channel } from '../../src/transport/api/transport.js';
+import type { Channel, ClientStream } from '../../src/transport/api/transport.js';
 import { decodeControl } from '../../src/wire/peer/peer-codec.js';
 import type { PeerAddresses } from '../../src/wire/peer/peer-messages.js';
 import { isOfBootstrap, type ServerRun, sha256 } from './bootstrap-checker.js';
@@ -237,9 +237,13 @@ export class SimServer {
         fatal: (reason) => this.#fail(reason),
       },
     );
-    const front = new NativeFront({}, { clock, log, isRoot: () => true });
+    const isRoot = ({ proof }: ClientStream): boolean => proof?.hasSecret === true;
+    const front: NativeFront = new NativeFront(
+      {},
+      { clock, log, isRoot, gate: () => others.gate() },
+    );
     front.serve(replica);
-    const others = new SimFronts(swarm.faults, replica, this.#deps);
+    const others: SimFronts = new SimFronts(swarm.faults, replica, this.#deps);
     this.#fronts = [front, others];
     this.replica = replica;
     const go = (member: Parameters<Replica['start']>[0]): void => {

@@ -11,6 +11,7 @@ import type {
   ZnodeWrite,
 } from '../../src/machine/commands/znode-commands.js';
 import type { Index } from '../../src/raft/types.js';
+import { type AuthModel, guest } from './auth-model.js';
 import type { LeaseModel } from './lease-model.js';
 import { demand } from './violation.js';
 
@@ -44,6 +45,7 @@ export interface WriteOutcome {
 interface ModelSession {
   attachment: number;
   sequence: number;
+  readonly isGuest: boolean;
   readonly password: string;
   readonly timeoutMillis: number;
 }
@@ -66,9 +68,11 @@ export class ZnodeModel {
   /** Writes that were refused because their connection had been replaced. */
   lateWrites = 0;
   readonly #leases: LeaseModel;
+  readonly #auth: AuthModel;
   #configIndex = 0;
 
-  constructor(leases: LeaseModel) {
+  constructor(leases: LeaseModel, auth: AuthModel) {
+    this.#auth = auth;
     this.#leases = leases;
     this.#change('/', 'created', { ...newNode(0, '', 0), children: ['zookeeper'] }, 0);
   }
@@ -95,7 +99,9 @@ export class ZnodeModel {
     if (request.op === 'close') {
       this.#leases.leases.delete(write.session);
       this.release(write.session);
-    } else this.#perform(write.session, request.op === 'multi' ? request.ops : [request]);
+    } else if (!session.isGuest || this.#auth.admitsGuest('znodes')) {
+      this.#perform(write.session, request.op === 'multi' ? request.ops : [request]);
+    }
   }
 
   /** A lease has ended. */
@@ -112,7 +118,8 @@ export class ZnodeModel {
     const known = this.sessions.get(id);
     const [password, { timeoutMillis }] = [latin1(request.password), request];
     if (id === 0) {
-      const session = { attachment, sequence: 0, password, timeoutMillis };
+      const isGuest = request.caller?.name === guest;
+      const session = { attachment, sequence: 0, isGuest, password, timeoutMillis };
       this.sessions.set(this.#leases.grantUnused(index, timeoutMillis), session);
       this.zxid += 1;
     } else if (known?.password === password) {

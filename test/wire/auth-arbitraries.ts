@@ -25,7 +25,8 @@ const permission = fc
   .tuple(is('read', 'write', 'readWrite'), range)
   .map(([access, names]) => ({ access, ...names }));
 const hash = fc.string({ maxLength: 60 });
-const caller = fc.record({ name: line, passwordIndex: counter });
+/** Who makes a request. */
+export const caller = fc.record({ name: line, passwordIndex: counter });
 
 const change: fc.Arbitrary<AuthChange> = fc.oneof(
   fc.record({ kind: is('enable'), tokenKey: key }),
@@ -65,12 +66,15 @@ export const authRow: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({ kind: is('caller'), caller }),
 );
 
-/** The request for users and roles. */
-export const authQuestion: fc.Arbitrary<ClientRequest> = fc.record({
-  type: is('auth'),
-  id: counter,
-  consistency: is('stale'),
-});
+/** The request for users and roles, and a login. */
+export const authQuestion: fc.Arbitrary<ClientRequest> = fc.oneof(
+  fc.record({ type: is('auth'), id: counter, consistency: is('stale') }),
+  fc.record({
+    type: is('login'),
+    id: is(0),
+    login: fc.oneof(fc.record({ user: line, password: line }), fc.record({ token: line })),
+  }),
+);
 
 const few = <T>(of: fc.Arbitrary<T>) => fc.array(of, { maxLength: 2 });
 

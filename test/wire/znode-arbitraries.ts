@@ -11,6 +11,7 @@ import type {
   ZnodeRequest,
 } from '../../src/machine/commands/znode-commands.js';
 import type { ZnodeRow } from '../../src/machine/znodes/znode-rows.js';
+import { caller } from './auth-arbitraries.js';
 import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js';
 
 const is = <const T>(value: T): fc.Arbitrary<T> => fc.constant(value);
@@ -41,6 +42,7 @@ const request: fc.Arbitrary<ZnodeRequest> = fc.oneof(
     identities,
   }),
   fc.record({ op: is('auth'), identities }),
+  fc.record({ op: is('auth'), identities, caller }),
   fc.record({ op: is('sync') }),
   fc.record({ op: is('close') }),
   fc.record({ op: is('setConfig'), index: counter, data: bytes }),
@@ -65,7 +67,14 @@ export const znodeReply: fc.Arbitrary<ZnodeReply> = fc.record({
 /** Every row of the tree. */
 export const znodeRow: fc.Arbitrary<ZnodeRow> = fc.oneof(
   fc.record({ kind: is('znodeTree'), zxid: counter, configIndex: counter, nodes: counter }),
-  fc.record({ kind: is('znodeSession'), id: leaseId, password: bytes, ...connection, identities }),
+  fc.record({
+    kind: is('znodeSession'),
+    id: leaseId,
+    password: bytes,
+    ...connection,
+    identities,
+    caller,
+  }),
   fc.record({ kind: is('znodeAcl'), entries: acl }),
   fc.record({
     kind: is('znode'),

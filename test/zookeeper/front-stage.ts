@@ -15,6 +15,7 @@ import { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
+import { testGate } from '../front/test-gate.js';
 import { base } from '../machine/fixtures.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { digestOf } from './random-requests.js';
@@ -94,12 +95,14 @@ export class StageServer {
       {
         ...{ clock, log, meters: stage.meters, randomBytes, describe: () => ({}) },
         hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
+        gate: () => gate(),
         superDigest: digestOf('root:secret'),
         saslUsers: new Map([['chris', 'secret']]),
       },
     );
     const replica: Partial<ReplicaApi> = {
       isStateFull: false,
+      onAuthChanged: () => () => undefined,
       execute: (bytes, answer) => clock.afterTurn(() => this.#execute(bytes, answer)),
       whenApplied: (index, answer) => {
         answer(index <= this.machine.appliedIndex ? null : { code: 'BEHIND', message: 'behind' });
@@ -111,6 +114,8 @@ export class StageServer {
       status: () => ({ members: [{}], configurationIndex: 1, appliedIndex: 1 }) as never,
     };
     Object.defineProperty(replica, 'znodes', { get: () => this.machine.znodes });
+    Object.defineProperty(replica, 'auth', { get: () => this.machine.auth });
+    const gate = testGate(replica as ReplicaApi, clock);
     this.front.serve(replica as ReplicaApi);
   }
 

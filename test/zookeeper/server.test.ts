@@ -165,13 +165,13 @@ test('a server that is not open asks other machines for the proof that it can ch
 });
 
 test('with users, the AdminServer serves other machines only if they need no login', () => {
-  const front = { pages: { '/commands/cons': () => ({ status: 200, body: {} }) } };
+  const front = { pages: { '/commands/srvr': () => ({ status: 200, body: {} }) } };
   const status = (settings: object, tokenKey: object | null, isOnThisHost = false) => {
     const config = { zookeeperOpen: false, tls: false, trustedCaFile: null, secret: null };
-    const backend = { replica: { auth: { state: { tokenKey } } } } as never;
+    const backend = { gate: { hasUsers: tokenKey !== null } } as never;
     const { pages } = adminServerOf({ ...config, ...settings }, front, backend);
     const client = { isOnThisHost, usesTls: true };
-    return pages?.['/commands/cons']?.(new URLSearchParams(), client).status;
+    return pages?.['/commands/srvr']?.(new URLSearchParams(), client, undefined).status;
   };
   assert.equal([status({}, {}), status({ secret: 's' }, null)], [403, 403]);
   assert.equal([status({}, null), status({}, {}, true)], [200, 200]);

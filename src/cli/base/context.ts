@@ -7,9 +7,10 @@ import type { Client } from '../../client/client.js';
 import { defaultTargets } from '../../client/default-targets.js';
 import { UsageError } from './faults.js';
 import { interruptible } from './interruptible.js';
+import type { LoginFlags } from './login.js';
 
 /** Options that every command takes, as the parser gives them. */
-export interface GlobalOptions {
+export interface GlobalOptions extends LoginFlags {
   readonly json?: true;
   readonly targets?: readonly string[];
   /** Milliseconds. */
@@ -68,16 +69,19 @@ export function withPatientClient(
 
 /**
  * Connects, runs `command`, and always closes the client. A command of the shell uses the shell's
- * connection, unless its options name servers, a cluster or a secret.
+ * connection, unless its options name servers, a cluster, a secret or a user.
  */
 export async function withClient(
   options: GlobalOptions,
   command: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
   const timeoutMillis = timeLimitOf(options);
+  // The time limit does not include the time to type a password.
+  await credentialsOf(options);
   const startMillis = performance.now();
-  const { shell, targets, secretFile, clusterId } = options;
-  const isLent = shell !== undefined && (targets ?? secretFile ?? clusterId) === undefined;
+  const { shell, targets, secretFile, clusterId, user, tlsCert } = options;
+  const own = targets ?? secretFile ?? clusterId ?? user ?? tlsCert;
+  const isLent = shell !== undefined && own === undefined;
   const client = await (isLent ? shell.client() : openClient(options));
   try {
     const leftMillis = timeoutMillis - (performance.now() - startMillis);
@@ -108,7 +112,7 @@ export function withOnlooker(
 export async function openClient(options: GlobalOptions): Promise<Client> {
   const { connect } = await import('../../client/connect.js');
   const targets = await checkedTargets(targetsOf(options));
-  const secret = await secretOf(options);
+  const secret = await credentialsOf(options);
   const timeoutMillis = timeLimitOf(options);
   const ending = options.shell === undefined ? {} : { signal: options.shell.signal };
   // A command is too short for a move to the leader to pay off. People mean the first server.
@@ -167,6 +171,15 @@ export async function secretOf(options: GlobalOptions): Promise<{ secret?: strin
   } catch (error) {
     throw new UsageError(`secret-file: ${(error as Error).message}`);
   }
+}
+
+/** The secret, the login and the certificates, for `connect`. It may ask for a password. */
+export async function credentialsOf(options: GlobalOptions) {
+  const { loginOf } = await import('./login.js');
+  return {
+    ...(await secretOf(options)),
+    ...(await loginOf({ ...options.shell?.options, ...options })),
+  };
 }
 
 /** Writes a line to standard output. */

@@ -86,6 +86,7 @@ const clearer: readonly (readonly [RegExp, string | null])[] = [
     null,
   ],
   [/voters reachable: no writes until/, 'run quorate members for their addresses'],
+  [/^authentication is on: log in/, 'use --user NAME, --tls-cert FILE or --secret-file FILE'],
   [/an election is in progress/, 'repeat the command'],
   [/: no answer within \d+ ms\)$/, 'check that server, or use others with -t'],
   [/does not speak the protocol/, 'use the address of a Quorate server with -t'],

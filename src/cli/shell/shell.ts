@@ -8,7 +8,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
-import { type GlobalOptions, openClient, print, secretOf } from '../base/context.js';
+import { credentialsOf, type GlobalOptions, openClient, print } from '../base/context.js';
 import { exitCodes } from '../base/faults.js';
 import { textOfBytes } from '../text/argument-bytes.js';
 import { lines } from '../text/input.js';
@@ -22,8 +22,8 @@ export async function runShell(
   options: GlobalOptions,
   program: ShellDeps['program'],
 ): Promise<void> {
-  // Reports a wrong secret at once, not at each line.
-  await secretOf(options);
+  // Reports a wrong secret at once, and asks for a password before the first line.
+  await credentialsOf(options);
   const commands = new ShellCommands(options, { program, open: openClient });
   try {
     if (process.stdin.isTTY) await readTerminal(commands);

@@ -34,6 +34,7 @@ export function addCert(program: Command): void {
         if (options.json === true) return printJson(files);
         print(`valid until ${files.validUntil}; give curl or etcdctl these options:`);
         print(printable(`--cacert ${files.ca} --cert ${files.cert} --key ${files.key}`));
+        print('quorate takes the same files with --tls-ca, --tls-cert and --tls-key');
       },
     );
 }

@@ -14,13 +14,7 @@ import {
 } from '../../machine/commands/permission-names.js';
 import { BcryptThread, bcryptCostDefault } from '../../server/auth/bcrypt-thread.js';
 import { newTokenKey } from '../../server/auth/node-logins.js';
-import {
-  type CommandContext,
-  type GlobalOptions,
-  print,
-  printJson,
-  secretOf,
-} from '../base/context.js';
+import { type CommandContext, type GlobalOptions, print, printJson } from '../base/context.js';
 import { CommandError, UsageError } from '../base/faults.js';
 import { fileBytes } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
@@ -130,12 +124,6 @@ async function read({ flags }: Run, file: string): Promise<string> {
 }
 
 async function enable(run: Run): Promise<void> {
-  if ((await secretOf(run.flags)).secret === undefined) {
-    throw new CommandError(
-      'without a secret, anyone can join the cluster, and this command would lose its access: ' +
-        'give the cluster a secret (quorate secret new), or use etcdctl auth enable',
-    );
-  }
   const { users } = await report(run);
   if (!users.some(({ name }) => name === 'root')) {
     await withPassword(run, { kind: 'addUser', user: 'root' });

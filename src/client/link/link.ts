@@ -15,6 +15,7 @@ import { decodeReply, encodeRequest } from '../../wire/client/client-codec.js';
 import type {
   ClientReply,
   ClientRequest,
+  Login,
   WatchRow,
   Welcome,
 } from '../../wire/client/client-messages.js';
@@ -56,6 +57,16 @@ export interface LinkHandlers {
   isNeeded(): boolean;
 }
 
+/** What the link works with. */
+interface LinkDeps {
+  readonly clock: Clock;
+  readonly dialer: ClientDialer;
+  readonly targets: Targets;
+  readonly binding: ClusterBinding;
+  /** The first request on each stream. @default none */
+  readonly login?: Login | undefined;
+}
+
 /** The connection to the server in use. */
 export class Link {
   readonly #settings: ClientSettings;
@@ -63,6 +74,7 @@ export class Link {
   readonly #dialer: ClientDialer;
   readonly #targets: Targets;
   readonly #binding: ClusterBinding;
+  readonly #login: Login | undefined;
   readonly #handlers: LinkHandlers;
   #stream: ClientStream | null = null;
   #address = '';
@@ -86,16 +98,13 @@ export class Link {
   #seenIndex = 0;
   #ended = false;
 
-  constructor(
-    settings: ClientSettings,
-    deps: { clock: Clock; dialer: ClientDialer; targets: Targets; binding: ClusterBinding },
-    handlers: LinkHandlers,
-  ) {
+  constructor(settings: ClientSettings, deps: LinkDeps, handlers: LinkHandlers) {
     this.#settings = settings;
     this.#clock = deps.clock;
     this.#dialer = deps.dialer;
     this.#targets = deps.targets;
     this.#binding = deps.binding;
+    this.#login = deps.login;
     this.#handlers = handlers;
     this.#search = new Search(settings, {
       clock: deps.clock,
@@ -306,6 +315,7 @@ export class Link {
     this.#address = address;
     this.#fresh = true;
     this.#blocked = false;
+    if (this.#login !== undefined) this.post({ type: 'login', id: 0, login: this.#login });
     const move = this.#binding.enter(welcome);
     if (move !== null) {
       // The new cluster has log indexes of its own.

@@ -198,7 +198,9 @@ export class Session implements CommandOwner {
     }
     if (reply.type !== 'refused') return;
     const { error } = reply;
-    if (isFinal(error.code)) this.#replaceByFiller(command, error);
+    // Another copy may have been applied before the login ended.
+    if (isOfLogin(error) && command.copies > 1) this.#sessionExpired(error.message);
+    else if (isFinal(error.code)) this.#replaceByFiller(command, error);
     // An error of an older copy says nothing about the newer one.
     else if (command.id !== id) return;
     else if (isGivenUp(command, error)) this.#replaceByFiller(command, error);
@@ -447,6 +449,10 @@ const noLeader = { code: 'NO_LEADER', message: null } as const;
  * of them may be the trim that frees space. */
 function isGivenUp({ waiters, isFiller }: SessionCommand, { code }: ErrorInfo): boolean {
   return code === 'DISK_FAILED' && waiters.length === 0 && !isFiller;
+}
+
+function isOfLogin({ code }: ErrorInfo): boolean {
+  return code === 'UNAUTHENTICATED' || code === 'LOGIN_EXPIRED' || code === 'PERMISSION_DENIED';
 }
 
 function drop(command: SessionCommand, error: QuorateError): void {

@@ -9,7 +9,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { anonymous, type Caller, type Need } from '../../machine/commands/auth-commands.js';
+import { anonymous, type Caller, type Need, root } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { LocalState } from './local-state.js';
 import { type LoginOptions, Logins, type LoginsDeps } from './logins.js';
@@ -25,8 +25,17 @@ const invalidToken: ErrorInfo = {
 
 const noUsers: ErrorInfo = {
   code: 'PERMISSION_DENIED',
-  message: 'authentication is off, so this server only serves programs on its own machine',
+  message: 'authentication is off, so a login cannot replace the secret of this cluster',
 };
+
+/** The error of a login. */
+export const wrongPassword: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message: 'wrong name or password',
+};
+
+/** Stands for a client with the secret of the cluster. */
+const secretHolder: Caller = { name: root, passwordIndex: 0 };
 
 /** What a request shows of its sender. A `Call` is one. */
 export interface Credentials {
@@ -37,6 +46,8 @@ export interface Credentials {
     readonly host?: string | undefined;
     readonly certifiedName?: string | undefined;
     readonly needsLogin?: boolean;
+    /** It has the secret of the cluster, so it may do everything. */
+    readonly isRoot?: boolean;
   };
 }
 
@@ -66,6 +77,11 @@ export class Gate {
     this.logins = new Logins(deps, options);
     this.#session = deps.session;
     this.#anonymous = deps.session.forCaller(anonymous);
+  }
+
+  /** Whether authentication is on, as far as this server knows. */
+  get hasUsers(): boolean {
+    return this.replica.auth?.state.tokenKey != null;
   }
 
   /** The session for the writes of a caller. Do not keep it. */
@@ -106,13 +122,17 @@ export class Gate {
  * the token. */
 export class Pass {
   readonly protocol: Protocol;
+  /** See `Credentials`. */
+  readonly isRoot: boolean;
   readonly #gate: Gate;
   readonly #client: Credentials['client'];
   readonly #token: string | undefined;
-  #ofToken: Caller | null = null;
+  /** By the token or a password. */
+  #proved: Caller | null = null;
 
   constructor(gate: Gate, protocol: Protocol, { client, token }: Credentials) {
     this.protocol = protocol;
+    this.isRoot = client.isRoot === true;
     this.#gate = gate;
     this.#client = client;
     this.#token = token?.startsWith('Bearer ') ? token.slice('Bearer '.length) : token;
@@ -123,20 +143,45 @@ export class Pass {
     return this.#client.host;
   }
 
-  /** Who it is, as of the last check. A token comes before a certificate. */
+  /** Who it is, as of the last check. A token or a password comes before a certificate. */
   get caller(): Caller {
+    if (this.isRoot) return secretHolder;
     const name = this.#client.certifiedName;
-    return this.#ofToken ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
+    return this.#proved ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
+  }
+
+  /** Checks a password, for protocols without tokens. No effect while authentication is off.
+   * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if it was not checked */
+  logIn(name: string, password: string, answer: (error: ErrorInfo | null) => void): void {
+    const { replica, logins, hasUsers } = this.#gate;
+    if (!hasUsers) return answer(null);
+    // If the password changes during the check, this index is no longer valid.
+    const { hash, passwordIndex = 0 } = replica.auth?.state.users.get(name) ?? {};
+    logins.options.verify({ name, password, host: this.host }, hash ?? '', (outcome) => {
+      if (!outcome.ok) return answer(outcome.error);
+      if (outcome.value) this.#proved = { name, passwordIndex };
+      answer(outcome.value ? null : wrongPassword);
+    });
+  }
+
+  /** Takes a name whose password the protocol has checked by itself.
+   * @returns false: it was wrong, or too many were wrong before */
+  claim(name: string, isRight: boolean): boolean {
+    const { logins, hasUsers } = this.#gate;
+    const counts = hasUsers ? logins.options.count({ name, host: this.host }, isRight) : isRight;
+    if (counts) this.#proved = { name, passwordIndex: 0 };
+    return counts;
   }
 
   /** Why the request is not allowed now; null: it is. @param need called if authentication is on */
   denial(need: (caller: Caller) => Need): ErrorInfo | null {
+    if (this.isRoot) return null;
     const { auth } = this.#gate.replica;
     const key = auth?.state.tokenKey ?? null;
     if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;
     if (this.#token !== undefined) {
-      this.#ofToken ??= this.#gate.logins.callerOf(this.#token, key);
-      if (this.#ofToken === null) return invalidToken;
+      this.#proved ??= this.#gate.logins.callerOf(this.#token, key);
+      if (this.#proved === null) return invalidToken;
     }
     const { caller } = this;
     return auth.denial(caller, need(caller));
@@ -147,7 +192,7 @@ export class Pass {
     const gate = this.#gate;
     if (!gate.local.hasCaughtUp || this.denial(need) !== null) return false;
     // Authentication is off here, but the client may know better.
-    const token = this.#ofToken === null ? this.#token : undefined;
+    const token = this.#proved === null ? this.#token : undefined;
     return token === undefined || !gate.logins.isAhead(token);
   }
 }

@@ -56,6 +56,12 @@ export class LocalState {
     this.#timer?.cancel();
   }
 
+  /** Catches up if there is a leader. An operator must be able to log in while there is none. */
+  catchUpIfLed(then: () => void): void {
+    if (this.#replica.leaderless() === null) this.catchUp(() => then());
+    else then();
+  }
+
   /** Answers null once this server has applied everything that is committed now. */
   catchUp(answer: (error: ErrorInfo | null) => void): void {
     this.#replica.readKeys(noKeys, 'linearizable', (outcome) => {

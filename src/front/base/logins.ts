@@ -48,6 +48,8 @@ export interface LoginOptions {
   /** Checks a password. Fails with OVERLOADED, also after too many wrong ones.
    * @param hash empty: no password fits */
   verify(attempt: Attempt, hash: string, answer: (outcome: Outcome<boolean>) => void): void;
+  /** Counts a password that was checked elsewhere. @returns whether it is right and may be used */
+  count(attempt: Omit<Attempt, 'password'>, isRight: boolean): boolean;
 }
 
 /** A token, or why there is none: authentication is off, the name or the password is wrong, or the

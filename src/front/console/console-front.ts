@@ -57,7 +57,8 @@ const followedMax = 100;
 const questionBytesMax = 512 * 1024;
 const actionBytesMax = 16 * 1024 * 1024;
 
-const questions: ReadonlyMap<string, Question<unknown>> = new Map(
+/** All questions, by name. */
+export const questions: ReadonlyMap<string, Question<unknown>> = new Map(
   Object.entries({
     ...clusterQuestions,
     ...keyQuestions(znodeSpace),
@@ -157,11 +158,12 @@ export class ConsoleFront implements Front {
     return [];
   }
 
-  /** See the request `consoleLink`; null: the console is off. */
-  link(): string | null {
+  /** See the request `consoleLink`; null: the console is off.
+   * @param hasToken the client has the secret, so the link signs it in */
+  link(hasToken: boolean): string | null {
     const { mode, hasSecret, hasTls } = this.#deps;
     if (mode === 'off') return null;
-    const token = hasSecret ? `#token=${this.#links.issue(true)}` : '';
+    const token = hasSecret && hasToken ? `#token=${this.#links.issue(true)}` : '';
     return `${hasTls ? 'https' : 'http'}://{address}/${token}`;
   }
 
@@ -207,7 +209,7 @@ export class ConsoleFront implements Front {
     const [, , kind, name = ''] = path.split('/');
     if (kind === 'download') return this.#download(response, name);
     if (kind === 'sign-in') return this.#signIn(response);
-    const visit = this.#admit(response, client);
+    const visit = this.#admit(response, client, path.slice('/console/'.length));
     if (kind === 'events') return this.#follow(visit);
     if (kind === 'sign-out')
       return sendJson(response, this.#sessions.redeem(ticketOf(request)) ?? false);
@@ -222,14 +224,14 @@ export class ConsoleFront implements Front {
     }
   }
 
-  #admit(response: ServerResponse, client: Client): Visit {
+  #admit(response: ServerResponse, client: Client, operation: string): Visit {
     const { req: request } = response;
     const [gate, session] = [this.#deps.gate(), this.#session];
     if (gate === null || session === null) throw new QuorateError('STOPPING', 'the server stops');
     const door = { gate, session, sessions: this.#sessions, hasSecret: this.#deps.hasSecret };
     const credentials = { client, token: request.headers.authorization };
     const visitor = new Visitor(door, credentials, ticketOf(request));
-    const denial = visitor.denial();
+    const denial = visitor.decide(operation);
     if (denial !== null) throw denial;
     return { request, response, replica: gate.replica, visitor, isOnThisHost: client.isOnThisHost };
   }

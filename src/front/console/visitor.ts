@@ -68,6 +68,20 @@ export class Visitor {
     );
   }
 
+  /** The same for a new request. See `Gate.decide`. */
+  decide(operation: string): QuorateError | null {
+    const { client, token } = this.#credentials;
+    const { gate } = this.#door;
+    const pass = new Pass(gate, 'console', {
+      client: { ...client, isRoot: this.#hasTicket },
+      token,
+    });
+    // This finds the user of the token.
+    pass.denial(root);
+    const refusal = gate.decide(pass, operation, this.denial());
+    return refusal && new QuorateError(refusal.code, refusal.message);
+  }
+
   /** Whether the visitor may see data. After a start, this server may not know yet that
    * authentication is on. */
   get maySeeData(): boolean {

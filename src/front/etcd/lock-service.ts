@@ -27,6 +27,7 @@ import type {
 import type { ClientWatches } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
 import { replyOf } from '../grpc/api.js';
+import { checkWhileWaiting } from '../grpc/guarded-calls.js';
 import { LockTurn, type Place } from '../grpc/lock-turn.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
@@ -250,6 +251,7 @@ class Turn<R> {
     });
     this.#call.onCancelled(turn.cancel);
     if (this.#call.isOver) turn.cancel();
+    checkWhileWaiting(this.#call);
   }
 }
 

@@ -40,7 +40,10 @@ export interface Api {
   readonly jsonPaths: Readonly<Record<string, string>>;
   /** Whether unknown fields in JSON are an error. Otherwise they are ignored. */
   readonly isStrict: boolean;
-  readonly pages?: Readonly<Record<string, (query: URLSearchParams, client: ClientPath) => Page>>;
+  /** `token` is the header `authorization`. */
+  readonly pages?: Readonly<
+    Record<string, (query: URLSearchParams, client: ClientPath, token: string | undefined) => Page>
+  >;
 }
 
 /** The status of the cluster, without addresses that would mislead this client. */

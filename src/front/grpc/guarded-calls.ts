@@ -69,6 +69,13 @@ export function sessionOf<R>(call: Call<R>): ServerSession {
   return call.session();
 }
 
+/** A call has written, and now waits. From here on it ends when its caller loses the permission.
+ * Call this after `onCancelled`. */
+export function checkWhileWaiting<R>(call: Call<R>): void {
+  assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
+  call.checkWhileWaiting();
+}
+
 /** Why the caller of a call may not do something now; null: they may. */
 export function denialOf<R>(call: Call<R>, need: Need): ErrorInfo | null {
   assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
@@ -160,6 +167,14 @@ class GuardedCall implements Call<never> {
   session(): ServerSession {
     this.#hasWritten = true;
     return this.#guard.gate.sessionOf(this.pass.caller);
+  }
+
+  checkWhileWaiting(): void {
+    if (this.isOver) return;
+    this.#hasWritten = false;
+    this.#stopChecks();
+    this.#checkAtChanges();
+    this.#mayAnswer();
   }
 
   get #auth(): AuthState | undefined {

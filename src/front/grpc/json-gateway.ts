@@ -68,7 +68,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   }
   // Paths begin with a slash, so they never find a property that all objects have.
   const api = deps.apis().find(({ jsonPaths, pages }) => jsonPaths[path] ?? pages?.[path]);
-  const page = api?.pages?.[path]?.(query, exchange.client);
+  const page = api?.pages?.[path]?.(query, exchange.client, exchange.request.headers.authorization);
   if (page !== undefined) {
     send(response, page.status, page.body);
     return;

@@ -1,7 +1,7 @@
 /**
  * HTTP pages for monitoring: `/health` and `/ready` for tools that start and replace servers,
  * `/metrics` for Prometheus, `/status` for programs. They are read-only and contain no keys, values
- * or records. They have no password: the address decides who can reach them. They have a port
+ * or records. While authentication is on, the last two need the action `metrics`. They have a port
  * of their own. `/metrics` is also served on the ports for clients.
  *
  * Invariant: the number of open sockets is limited, and only the method and path of a request are
@@ -12,15 +12,17 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo, Socket } from 'node:net';
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { Usage } from '../../base/usage.js';
+import { action, toRead } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { type Address, formatAddress } from '../../wire/bytes/addresses.js';
 import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
 import { foreignPageFault } from '../base/foreign-page.js';
 import type { Front } from '../base/front.js';
+import { type Credentials, type Gate, Pass } from '../base/gate.js';
 import { Sampler } from './sampler.js';
 
 /** Maximum number of open sockets. */
@@ -28,6 +30,17 @@ const connectionsMax = 64;
 
 /** A request that is not complete after this time is dropped, milliseconds. */
 const requestMillisMax = 5000;
+
+const toMonitor = [toRead(action('metrics'))];
+
+/** HTTP's status by the code of a denial. @default 401 */
+const statusOf: Partial<Record<ErrorInfo['code'], number>> = {
+  PERMISSION_DENIED: 403,
+  OVERLOADED: 429,
+  STOPPING: 503,
+};
+
+type Client = Credentials['client'];
 
 /** The response for a page. */
 interface Page {
@@ -40,6 +53,8 @@ export interface HttpFrontDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
+  /** That of the replica in use; null: there is none. */
+  readonly gate: () => Gate | null;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
   /** See `foreignPageFault`. */
@@ -91,9 +106,9 @@ export class HttpFront implements Front {
   }
 
   /** Answers a request on a port for clients. @returns false: it is not for these pages. */
-  answers(request: IncomingMessage, response: ServerResponse): boolean {
+  answers(request: IncomingMessage, response: ServerResponse, client: Client): boolean {
     if (request.url?.split('?', 1)[0] !== '/metrics') return false;
-    void this.#answer(request, response);
+    void this.#answer(request, response, client);
     return true;
   }
 
@@ -118,7 +133,9 @@ export class HttpFront implements Front {
     if (address === null) return;
     const limits = { requestTimeout: requestMillisMax, headersTimeout: requestMillisMax };
     const server = createServer({ ...limits, maxHeaderSize: 8192 }, (request, response) => {
-      void this.#answer(request, response);
+      void this.#answer(request, response, {
+        host: request.socket.remoteAddress?.replace(/^::ffff:/, ''),
+      });
     });
     server.maxConnections = connectionsMax;
     const where = await listening(server, address);
@@ -132,23 +149,49 @@ export class HttpFront implements Front {
     return this.#replica;
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { code, type, body } = await this.#page(request).catch(this.#fault);
+  async #answer(request: IncomingMessage, response: ServerResponse, client: Client): Promise<void> {
+    const { code, type, body } = await this.#page(request, client).catch(this.#fault);
     response.writeHead(code, {
       'content-type': type,
       'content-length': Buffer.byteLength(body),
       'cache-control': 'no-store',
       'x-content-type-options': 'nosniff',
+      ...(code === 401 && { 'www-authenticate': 'Basic realm="Quorate", charset="UTF-8"' }),
       ...(code === 405 && { allow: 'GET, HEAD' }),
     });
     response.end(request.method === 'HEAD' ? undefined : body);
   }
 
-  async #page({ method, url = '', headers, socket: requester }: IncomingMessage): Promise<Page> {
+  /** It needs no leader, since metrics matter most while there is none.
+   * @param token the header `authorization`: a token, or a name and a password (RFC 7617) */
+  async #denial(path: string, { client, token }: Credentials): Promise<ErrorInfo | null> {
+    const gate = this.#deps.gate();
+    if (this.#served.auth?.state.tokenKey == null) return null;
+    if (gate === null) return { code: 'STOPPING', message: 'this server is stopping' };
+    const [, basic] = /^Basic (.*)$/i.exec(token ?? '') ?? [];
+    const pass = new Pass(gate, 'metrics', {
+      client,
+      token: basic === undefined ? token : undefined,
+    });
+    const [name = '', ...parts] = String(Buffer.from(basic ?? '', 'base64')).split(':');
+    const failure = await new Promise<ErrorInfo | null>((resolve) => {
+      if (basic === undefined) resolve(null);
+      else pass.logIn(name, parts.join(':'), resolve);
+    });
+    return gate.decide(pass, path, failure ?? pass.denial(() => toMonitor));
+  }
+
+  async #page(request: IncomingMessage, client: Client): Promise<Page> {
+    const { method, url = '', headers, socket: requester } = request;
     const fault = foreignPageFault(headers, this.#deps.hostNames);
     if (fault !== null) return plain(403, fault);
     if (method !== 'GET' && method !== 'HEAD') return plain(405, 'only GET is allowed');
-    switch (url.split('?', 1)[0]) {
+    const [path = ''] = url.split('?', 1);
+    if (path === '/status' || path === '/metrics') {
+      const denial = await this.#denial(path, { client, token: headers.authorization });
+      if (denial !== null) return plain(statusOf[denial.code] ?? 401, denial.message);
+    }
+    switch (path) {
       // Kubernetes' manifests for etcd use the second names.
       case '/health':
       case '/livez':

@@ -10,8 +10,8 @@ import { leavesOf } from '../../machine/commands/key-commands.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 
-/** Why a command must not be passed on; null when it may. */
-export function commandFault(bytes: Uint8Array, recordBytesMax: number): ErrorInfo | null {
+/** Reads a command, or returns why it must not be passed on. */
+export function checkedCommand(bytes: Uint8Array, recordBytesMax: number): Command | ErrorInfo {
   let command: Command;
   try {
     command = decodeCommand(bytes);
@@ -37,9 +37,9 @@ export function commandFault(bytes: Uint8Array, recordBytesMax: number): ErrorIn
     return { code: 'BAD_REQUEST', message: 'only the leader can send this command' };
   }
   // A command within the limit has no record beyond it.
-  if (bytes.length <= recordBytesMax) return null;
+  if (bytes.length <= recordBytesMax) return command;
   const largest = largestPart(command);
-  if (largest <= recordBytesMax) return null;
+  if (largest <= recordBytesMax) return command;
   const message = `a record of ${largest} bytes; this server takes at most ${recordBytesMax}`;
   return { code: 'TOO_LARGE', message };
 }

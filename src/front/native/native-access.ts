@@ -1,46 +1,228 @@
 /**
- * Decides what clients of the native protocol may do while authentication is on. This protocol has
- * no login: a client is root, or it can only look at the members.
+ * Decides what the client of one stream may do. It is root if it has the secret of the cluster and
+ * does not log in. Source: docs/adr/0094.
+ *
+ * Invariants: a user writes only in a session of that user, so the machine checks each write. A
+ * stream ends when its user loses any permission, before a watch or a follow gets a later change.
+ * The client then connects again, and what it had open is checked again.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import type { ClientRequest } from '../../wire/client/client-messages.js';
+import {
+  type AuthState,
+  action,
+  grantedTo,
+  type Need,
+  named,
+  toRead,
+  toUseLease,
+  toWrite,
+} from '../../machine/commands/auth-commands.js';
+import { needOf, prefixed, toConsume } from '../../machine/commands/built-commands.js';
+import type { Command, Reply } from '../../machine/commands/commands.js';
+import type { AppliedEntry, Outcome } from '../../replica/api.js';
+import type { ClientRequest, Login } from '../../wire/client/client-messages.js';
+import { encodeCommand } from '../../wire/log/command-codec.js';
+import { type Credentials, type Gate, Pass } from '../base/gate.js';
 
-/** What the access of a client depends on. */
-export interface NativeAccess {
-  readonly replica: ReplicaApi;
-  readonly isRoot: boolean;
-}
+/** These have no effect without other requests. */
+type Notice = 'login' | 'seen' | 'credit' | 'cancel';
 
-/** Requests that change nothing and show no data of clients. Servers ask each other for the status,
- * and an operator must be able to see why a cluster has no leader. */
-const forAnyone: ReadonlySet<ClientRequest['type']> = new Set<ClientRequest['type']>([
-  'status',
-  'plan',
-  'why',
-  'history',
-  'policy',
-  // Without a secret the link contains no token.
-  'consoleLink',
-  // These have no effect without other requests.
-  'seen',
-  'credit',
-  'cancel',
-  'progress',
-]);
+/** A request that needs a permission. */
+export type Checked = Exclude<ClientRequest, { readonly type: Notice }>;
 
-const denied: ErrorInfo = {
-  code: 'PERMISSION_DENIED',
-  message:
-    'authentication is on, so this client needs the secret of the cluster, which has none: ' +
-    'give the cluster a secret, or log in with etcdctl or by gRPC',
+/** The result of a command. `entry` is later than the reply's own if the command was a repeat. */
+type Executed = Outcome<Reply> & { readonly entry?: AppliedEntry };
+
+type Rules = {
+  readonly [Type in Exclude<Checked['type'], 'command'>]: (
+    request: Extract<Checked, { readonly type: Type }>,
+  ) => Need;
 };
 
-/** Why a client may not make a request; null: it may. */
-export function nativeDenial(
-  { replica, isRoot }: NativeAccess,
-  type: ClientRequest['type'],
-): ErrorInfo | null {
-  return isRoot || replica.auth?.state.tokenKey == null || forAnyone.has(type) ? null : denied;
+const toLogIn = (): Need => [];
+const toReadStream = ({ stream }: { stream: string }): Need => [toRead(named('streams', stream))];
+const toReadAll = ({ prefix }: { prefix: string }): Need => [toRead(prefixed('streams', prefix))];
+const toChangeMembers = (): Need => [toWrite(action('members'))];
+
+/** A new request does not compile without its rule. */
+const rules: Rules = {
+  read: toReadStream,
+  tail: toReadStream,
+  follow: toReadStream,
+  groups: toReadStream,
+  streams: toReadAll,
+  followPrefix: toReadAll,
+  awaitGroup: toConsume,
+  readKeys: ({ op }) => needOf(op),
+  watch: (range) => [toRead(range)],
+  progress: toLogIn,
+  lease: ({ lease, withKeys }) => (withKeys ? [{ access: 'read', lease }] : []),
+  leases: () => [{ access: 'read', lease: 'all' }],
+  status: toLogIn,
+  consoleLink: toLogIn,
+  plan: toLogIn,
+  why: toLogIn,
+  history: toLogIn,
+  policy: toLogIn,
+  setPolicy: () => [toWrite(action('policy'))],
+  leave: toChangeMembers,
+  transferLeader: toChangeMembers,
+  removeMember: toChangeMembers,
+  auth: () => 'root',
+  backup: () => 'root',
+};
+
+/** The machine does not check these, so the server first catches up with the cluster. */
+const changes: ReadonlySet<string> = new Set<Checked['type']>([
+  'setPolicy',
+  'leave',
+  'transferLeader',
+  'removeMember',
+]);
+
+const foreignSession: ErrorInfo = {
+  code: 'SESSION_EXPIRED',
+  message: 'this session does not exist, or belongs to another login: open a new one',
+};
+
+/** See the head of the file. */
+export class NativeAccess {
+  readonly #gate: Gate;
+  readonly #client: Credentials['client'];
+  #pass: Pass;
+  /** Why the login has failed; null: it has not. */
+  #failure: ErrorInfo | null = null;
+  /** Whether a request or the login has passed because authentication was off. */
+  #wasFree = false;
+  /** Users and roles as they were when requests passed. */
+  readonly #admittedBy = new Set<AuthState>();
+
+  constructor(gate: Gate, client: Credentials['client']) {
+    this.#gate = gate;
+    this.#client = client;
+    this.#pass = new Pass(gate, 'native', { client, token: undefined });
+  }
+
+  get isRoot(): boolean {
+    return this.#pass.isRoot;
+  }
+
+  /** From now on the client has only the permissions of this login.
+   * @param done gets an error that another attempt may not have; else null */
+  logIn(login: Login, done: (error: ErrorInfo | null) => void): void {
+    const client = { ...this.#client, isRoot: false };
+    const token = 'token' in login ? login.token : undefined;
+    const pass = new Pass(this.#gate, 'native', { client, token });
+    this.#pass = pass;
+    const checked = (error: ErrorInfo | null): void => {
+      if (error?.code === 'UNAUTHENTICATED') this.#failure = error;
+      // This reads a token while it is fresh.
+      else if (pass.denial(toLogIn) === null) this.#passed();
+      done(this.#failure === null ? error : null);
+    };
+    this.#gate.local.catchUpIfLed(() => {
+      if ('token' in login) checked(null);
+      else pass.logIn(login.user, login.password, checked);
+    });
+  }
+
+  /** Whether a request may begin without a look at the newest state of the cluster.
+   * @param command what it contains, if it is a command */
+  mayBegin(request: Checked, command: Command | null): boolean {
+    if (this.#isFree()) return true;
+    if (this.#failure !== null) return false;
+    const isAboutServers = command === null && rules[request.type as keyof Rules] === toLogIn;
+    if (!isAboutServers && !this.#gate.local.hasCaughtUp) return false;
+    if (changes.has(request.type) || (command !== null && !this.#owns(command))) return false;
+    return this.denial(request, command) === null;
+  }
+
+  /** Why a request is not allowed now; null: it is. */
+  denial(request: Checked, command: Command | null): ErrorInfo | null {
+    if (this.#isFree()) return null;
+    if (this.#failure !== null) return this.#failure;
+    // Servers without a secret ask each other for the status. Such a link has no token.
+    const isPublic = request.type === 'status' || request.type === 'consoleLink';
+    if (isPublic && !this.#client.needsLogin) return null;
+    const rule = rules[request.type as keyof Rules] as (request: Checked) => Need;
+    const denial = this.#pass.denial(() => (command ? needHere(command) : rule(request)));
+    if (denial === null) this.#passed();
+    return denial;
+  }
+
+  /** Waits until this server has the newest permissions. */
+  catchUp(answer: (error: ErrorInfo | null) => void): void {
+    if (this.#failure === null) this.#gate.local.catchUp(answer);
+    else answer(this.#failure);
+  }
+
+  /** See `Gate.decide`. */
+  decide(operation: string, denial: ErrorInfo | null): ErrorInfo | null {
+    return this.#gate.decide(this.#pass, operation, denial);
+  }
+
+  /** Executes a command that has passed `denial`. @param bytes its encoding */
+  execute(command: Command, bytes: Uint8Array, answer: (outcome: Executed) => void): void {
+    const { replica } = this.#gate;
+    if (this.isRoot) return replica.execute(bytes, answer);
+    const { caller } = this.#pass;
+    // Also while authentication is off here: it may be on when the commands are applied.
+    if (command.op === 'registerSession') {
+      return replica.execute(encodeCommand({ op: 'registerCaller', caller }), answer);
+    }
+    if (this.#isFree()) return replica.execute(bytes, answer);
+    if ('tag' in command && command.tag === null) {
+      return this.#gate.sessionOf(caller).execute(command, answer);
+    }
+    if (this.#owns(command)) return replica.execute(bytes, answer);
+    // As the machine says it, so the client moves its writes to a new session.
+    answer({ ok: true, value: { kind: 'refused', error: foreignSession, index: 0, term: 0 } });
+  }
+
+  /** Users or roles have changed. @returns whether the stream must end */
+  hasLostAccess(): boolean {
+    const state = this.#gate.replica.auth?.state;
+    if (this.isRoot) return false;
+    if (this.#wasFree) return state?.tokenKey != null;
+    // The client tries its password again.
+    if (this.#failure !== null) return true;
+    const earlier = [...this.#admittedBy];
+    const isLost = (before: AuthState): boolean =>
+      before.tokenKey !== state?.tokenKey ||
+      this.#pass.denial(({ name }) => grantedTo(before, name)) !== null;
+    this.#admittedBy.clear();
+    if (earlier.length > 0) this.#passed();
+    return earlier.some(isLost);
+  }
+
+  /** Whether the client may do everything. */
+  #isFree(): boolean {
+    if (this.#pass.isRoot) return true;
+    const isFree = this.#gate.replica.auth?.state.tokenKey == null && !this.#client.needsLogin;
+    this.#wasFree ||= isFree;
+    return isFree;
+  }
+
+  #passed(): void {
+    const state = this.#gate.replica.auth?.state;
+    if (!this.#isFree() && state !== undefined) this.#admittedBy.add(state);
+  }
+
+  /** The numbers of sessions are easy to guess. */
+  #owns(command: Command): boolean {
+    const tag = command.op === 'closeSession' ? command : 'tag' in command ? command.tag : null;
+    if (tag === null) return true;
+    const owner = this.#gate.replica.state?.callerOf(tag.session);
+    const { name, passwordIndex } = this.#pass.caller;
+    return owner?.name === name && owner.passwordIndex === passwordIndex;
+  }
+}
+
+/** What a command needs at the server. A command of a session may be a repeat of one that was
+ * applied, so only the machine can refuse it. */
+function needHere(command: Command): Need {
+  if (command.op === 'renewLeases') return command.leases.map(toUseLease);
+  if (command.op === 'registerSession' || command.op === 'closeSession') return [];
+  return 'tag' in command && command.tag !== null ? [] : needOf(command);
 }

@@ -8,24 +8,11 @@
  * read shows an older state than the client has seen before, here or at another server.
  */
 
-import { unreachable } from '../../base/assert.js';
-import type { ErrorInfo } from '../../base/errors.js';
+import { type ErrorInfo, errorTable } from '../../base/errors.js';
 import type { RequestMeter } from '../../base/meters.js';
-import { type AuthState, authReport } from '../../machine/commands/auth-commands.js';
-import type { StreamState } from '../../machine/commands/commands.js';
-import type { GroupState } from '../../machine/commands/group-commands.js';
+import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
-import type {
-  ClientWatches,
-  CommandOutcome,
-  KeysRead,
-  LeasesListed,
-  Outcome,
-  RecordsRead,
-  ReplicaApi,
-  StreamsListed,
-  WatchListener,
-} from '../../replica/api.js';
+import type { ClientWatches, Outcome, ReplicaApi, WatchListener } from '../../replica/api.js';
 import type { ClientStream } from '../../transport/api/transport.js';
 import { addressesBeyondHost, replyBeyondHost } from '../../wire/bytes/beyond-host.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
@@ -33,17 +20,17 @@ import { decodeRequest, encodeReply } from '../../wire/client/client-codec.js';
 import type {
   ClientReply,
   ClientRequest,
-  LeaseStatus,
+  Login,
   OperatorReply,
   ReadRequest,
 } from '../../wire/client/client-messages.js';
 import type { ClientLimit } from '../base/client-limit.js';
 import { type FollowRequest, Follows } from '../base/follows.js';
-import { noKeys } from '../base/local-state.js';
 import { Alike } from './alike.js';
-import { commandFault } from './command-fault.js';
-import { type NativeAccess, nativeDenial } from './native-access.js';
+import { checkedCommand } from './command-fault.js';
+import type { Checked, NativeAccess } from './native-access.js';
 import type { NativeFrontDeps, NativeFrontSettings } from './native-options.js';
+import { performRead } from './native-reads.js';
 
 const overloadedRetryMillis = 20;
 /** By then the client has been sent away. */
@@ -63,10 +50,7 @@ const forOperators: ReadonlySet<ClientRequest['type']> = new Set<ClientRequest['
   'removeMember',
   'backup',
   'consoleLink',
-  // Needs no reply, or belongs to requests that were refused.
-  'seen',
-  'credit',
-  'cancel',
+  // It belongs to requests that were refused.
   'progress',
 ]);
 
@@ -83,20 +67,13 @@ const statusesPerTurnMax = 16;
 const rowsWeight = 8;
 
 /** Requests that do not count as in progress. */
-type Standing =
-  | 'credit'
-  | 'cancel'
-  | FollowRequest['type']
-  | 'watch'
-  | 'progress'
-  | 'seen'
-  | 'consoleLink'
-  | 'status';
+type Standing = 'command' | FollowRequest['type'] | 'watch' | 'progress' | 'consoleLink' | 'status';
 
 /** The limits for each client. */
 export type ClientLimits = Readonly<Record<'requests' | 'follows' | 'watches', ClientLimit>>;
 
-export interface NativeConnectionDeps extends Omit<NativeFrontDeps, 'isRoot'>, NativeAccess {
+export interface NativeConnectionDeps extends Omit<NativeFrontDeps, 'gate' | 'isRoot'> {
+  readonly access: NativeAccess;
   readonly replica: ReplicaApi;
   readonly limits: ClientLimits;
   readonly meterOf: (method: string) => RequestMeter;
@@ -117,6 +94,9 @@ export class NativeConnection {
   #flushing = false;
   /** The stream's queue is full: `#out` waits until it has drained. */
   #blocked = false;
+  /** A login or a request waits for its check. Later ones are held. */
+  #isWaiting = false;
+  #hasBegun = false;
   #isClosed = false;
   /** Beyond the limit of clients, and with a request that is not for operators. */
   #isOneTooMany = false;
@@ -127,7 +107,7 @@ export class NativeConnection {
   #readWeight = 0;
   /** Reads that wait for others to finish, in order. */
   #reads: ReadRequest[] = [];
-  /** Frames that arrived while blocked. */
+  /** Frames that arrived while blocked or waiting. */
   #held: Uint8Array[] = [];
   #heldBytes = 0;
   /** Replies to `status` in this turn. */
@@ -192,8 +172,7 @@ export class NativeConnection {
 
   /** Ends what is under way, if the client has lost its access. */
   authChanged(): void {
-    const denial = nativeDenial(this.#deps, 'read');
-    if (denial !== null) this.#close(denial.message);
+    if (this.#deps.access.hasLostAccess()) this.#close('its permissions have changed');
   }
 
   /** Closes a stream beyond the limit of clients that no operator uses. @param ageMillis how long
@@ -208,7 +187,7 @@ export class NativeConnection {
   #receive(frames: readonly Uint8Array[]): void {
     for (const frame of frames) {
       if (this.#isClosed) return;
-      if (this.#blocked) this.#hold(frame);
+      if (this.#blocked || this.#isWaiting) this.#hold(frame);
       else this.#begin(frame);
     }
   }
@@ -235,6 +214,7 @@ export class NativeConnection {
       return;
     }
     this.#dispatch(request);
+    this.#hasBegun = true;
   }
 
   #dispatch(request: ClientRequest): void {
@@ -243,27 +223,71 @@ export class NativeConnection {
       this.#close('this server has joined a cluster: connect again');
       return;
     }
-    const denial = nativeDenial(this.#deps, request.type);
-    if (denial !== null) return this.#refuse(request.id, denial);
+    switch (request.type) {
+      case 'login':
+        return this.#logIn(request.login);
+      case 'seen':
+        this.#seenIndex = Math.max(this.#seenIndex, request.index);
+        return;
+      case 'credit':
+        this.#follows.grant(request.id, request.amount);
+        return this.#watches.grant(request.id, request.amount);
+      case 'cancel':
+        this.#follows.cancel(request.id);
+        return this.#watches.cancel(request.id);
+      default:
+        return this.#admit(request);
+    }
+  }
+
+  #logIn(login: Login): void {
+    // Otherwise what was opened before would no longer be checked against its user.
+    if (this.#hasBegun) return this.#close('a login must be the first request');
+    const resume = this.#pause((error) => {
+      if (error !== null) this.goAway(error, this.#deps.replica.otherAddresses(), true);
+    });
+    this.#deps.access.logIn(login, resume);
+  }
+
+  /** Only the newest permissions refuse a request. */
+  #admit(request: Checked): void {
+    const { access } = this.#deps;
+    const { recordBytesMax } = this.#settings;
+    const command =
+      request.type === 'command' ? checkedCommand(request.command, recordBytesMax) : null;
+    if (command !== null && 'code' in command) return this.#refuse(request.id, command);
+    if (access.mayBegin(request, command)) return this.#serve(request, command, null);
+    access.catchUp(
+      this.#pause((error) =>
+        this.#serve(request, command, error ?? access.denial(request, command)),
+      ),
+    );
+  }
+
+  /** Holds all requests. @returns the function that ends this, after it has called `then` */
+  #pause(then: (error: ErrorInfo | null) => void): (error: ErrorInfo | null) => void {
+    this.#isWaiting = true;
+    return (error) => {
+      this.#deps.clock.afterTurn(() => {
+        this.#isWaiting = false;
+        if (!this.#isClosed) then(error);
+        this.#receiveHeld();
+      });
+    };
+  }
+
+  #serve(request: Checked, command: Command | null, denial: ErrorInfo | null): void {
+    const { access } = this.#deps;
+    const refusal = access.decide(command?.op ?? request.type, denial);
+    if (refusal !== null) return this.#refuse(request.id, refusal);
     if (this.#stream.clientsMax != null && !forOperators.has(request.type)) {
       this.#isOneTooMany = true;
       this.#refuse(request.id, this.#fullness());
       return;
     }
     switch (request.type) {
-      case 'credit':
-        this.#follows.grant(request.id, request.amount);
-        this.#watches.grant(request.id, request.amount);
-        return;
-      case 'cancel':
-        this.#follows.cancel(request.id);
-        this.#watches.cancel(request.id);
-        return;
       case 'watch':
         this.#watch(request);
-        return;
-      case 'seen':
-        this.#seenIndex = Math.max(this.#seenIndex, request.index);
         return;
       case 'progress':
         this.#reply({ type: 'progress', id: request.id, ...this.#watches.progress() });
@@ -274,7 +298,7 @@ export class NativeConnection {
         this.#follow(request);
         return;
       case 'consoleLink':
-        return this.#reply(linkReply(request.id, this.#deps.consoleLink?.() ?? null));
+        return this.#reply(linkReply(request.id, this.#deps.consoleLink?.(access.isRoot) ?? null));
       case 'status':
         // Answered even when overloaded, so that people can find out why.
         this.#statuses += 1;
@@ -282,17 +306,15 @@ export class NativeConnection {
         this.#reply({ type: 'status', id: request.id, status: this.#deps.replica.status() });
         return;
       default:
-        if (this.#deps.limits.requests.admits(this.#inflight)) this.#perform(request);
-        else this.#overloaded(request.id);
+        if (!this.#deps.limits.requests.admits(this.#inflight)) this.#overloaded(request.id);
+        else if (request.type !== 'command') this.#perform(request);
+        else this.#execute(request.id, command as Command, request.command);
     }
   }
 
-  #perform(request: Exclude<ClientRequest, { readonly type: Standing }>) {
+  #perform(request: Exclude<Checked, { readonly type: Standing }>) {
     const { replica } = this.#deps;
     switch (request.type) {
-      case 'command':
-        this.#execute(request.id, request.command);
-        return;
       case 'read':
       case 'tail':
       case 'streams':
@@ -314,27 +336,17 @@ export class NativeConnection {
     }
   }
 
-  #execute(id: number, command: Uint8Array): void {
-    const fault = commandFault(command, this.#settings.recordBytesMax);
-    if (fault) {
-      this.#refuse(id, fault);
-      return;
-    }
+  #execute(id: number, command: Command, bytes: Uint8Array): void {
     this.#inflight += 1;
     const meter = this.#deps.meterOf('write');
     const begun = meter.begin();
-    this.#deps.replica.execute(command, (outcome) => {
+    this.#deps.access.execute(command, bytes, (outcome) => {
       meter.end(begun, errorCodeOf(outcome));
-      this.#executed(id, outcome);
-    });
-  }
-
-  #executed(id: number, outcome: CommandOutcome): void {
-    this.#inflight -= 1;
-    if (outcome.ok) {
-      this.#seenIndex = Math.max(this.#seenIndex, outcome.entry.index);
+      this.#inflight -= 1;
+      if (!outcome.ok) return this.#refuse(id, outcome.error);
+      this.#seenIndex = Math.max(this.#seenIndex, outcome.entry?.index ?? outcome.value.index);
       this.#reply({ type: 'commandReply', id, reply: outcome.value });
-    } else this.#refuse(id, outcome.error);
+    });
   }
 
   #operated(id: number, outcome: Outcome<OperatorReply>): void {
@@ -361,73 +373,23 @@ export class NativeConnection {
     this.#readWeight += weight;
     const meter = this.#deps.meterOf(type);
     const begun = meter.begin();
-    const done = (outcome: Outcome<ClientReply>): void => {
+    const done = (read: Outcome<ClientReply>): void => {
+      // The read may have waited for the entry that revokes its permission.
+      const showsData = read.ok || errorTable[read.error.code].retry === 'never';
+      const error = showsData ? this.#deps.access.denial(request, null) : null;
+      const outcome = error === null ? read : ({ ok: false, error } as const);
       meter.end(begun, outcome.ok ? null : outcome.error.code);
       this.#read(id, weight, outcome);
     };
     // A linearizable read includes all earlier commits, and so everything seen before.
     if (request.consistency === 'linearizable' || this.#seenIndex <= replica.appliedIndex) {
-      this.#performRead(request, done);
+      performRead(replica, request, done);
       return;
     }
     replica.whenApplied(this.#seenIndex, (error) => {
-      if (error === null) this.#performRead(request, done);
+      if (error === null) performRead(replica, request, done);
       else done({ ok: false, error });
     });
-  }
-
-  #performRead(request: ReadRequest, done: (outcome: Outcome<ClientReply>) => void): void {
-    const { replica } = this.#deps;
-    const { id, type, consistency } = request;
-    const answer =
-      <T>(reply: (value: T) => ClientReply) =>
-      (outcome: Outcome<T>) =>
-        done(outcome.ok ? { ok: true, value: reply(outcome.value) } : outcome);
-    switch (type) {
-      case 'read': {
-        const records = answer<RecordsRead>((read) => ({ type: 'records', id, ...read }));
-        return replica.readRecords(request.stream, request.range, consistency, records);
-      }
-      case 'tail': {
-        const tail = answer<StreamState>((state) => ({ type: 'tail', id, state }));
-        return replica.tail(request.stream, consistency, tail);
-      }
-      case 'streams': {
-        const streams = answer<StreamsListed>((listed) => ({ type: 'streams', id, ...listed }));
-        return replica.streams(request, consistency, streams);
-      }
-      case 'groups': {
-        const groups = answer<readonly GroupState[]>((all) => ({
-          type: 'groups',
-          id,
-          groups: all,
-        }));
-        return replica.groups(request.stream, consistency, groups);
-      }
-      case 'auth': {
-        const report = () => authReport(replica.auth?.state as AuthState);
-        const users = answer<KeysRead>(() => ({ type: 'auth', id, report: report() }));
-        return replica.readKeys(noKeys, consistency, users);
-      }
-      case 'readKeys': {
-        const keys = answer<KeysRead>((read) => ({ type: 'keysRead', id, ...read }));
-        return replica.readKeys(request.op, consistency, keys);
-      }
-      case 'lease': {
-        const lease = answer<LeaseStatus>((state) => ({ type: 'lease', id, state }));
-        return replica.lease(request, consistency, lease);
-      }
-      case 'leases': {
-        const leases = answer<LeasesListed>((listed) => ({ type: 'leases', id, ...listed }));
-        return replica.leases(request, consistency, leases);
-      }
-      case 'backup': {
-        const frames = answer<Uint8Array>((frame) => ({ type: 'backup', id, frame }));
-        return replica.backup(request, consistency, frames);
-      }
-      default:
-        return unreachable(request);
-    }
   }
 
   #read(id: number, weight: number, outcome: Outcome<ClientReply>): void {
@@ -529,13 +491,17 @@ export class NativeConnection {
     this.#blocked = false;
     this.#flush();
     if (this.#blocked) return;
+    this.#receiveHeld();
+    this.#startReads();
+    this.#follows.drained();
+    this.#watches.drained();
+  }
+
+  #receiveHeld(): void {
     const held = this.#held;
     this.#held = [];
     this.#heldBytes = 0;
     this.#receive(held);
-    this.#startReads();
-    this.#follows.drained();
-    this.#watches.drained();
   }
 
   /** Sends what is queued, if possible, and closes the stream. */
@@ -557,7 +523,7 @@ export class NativeConnection {
   }
 }
 
-function errorCodeOf(outcome: CommandOutcome): string | null {
+function errorCodeOf(outcome: Outcome<Reply>): string | null {
   if (!outcome.ok) return outcome.error.code;
   return outcome.value.kind === 'refused' ? outcome.value.error.code : null;
 }

@@ -12,6 +12,7 @@ import type { ClientStream } from '../../transport/api/transport.js';
 import { ClientLimit } from '../base/client-limit.js';
 import type { Front } from '../base/front.js';
 import { Redirects } from '../base/redirects.js';
+import { NativeAccess } from './native-access.js';
 import { type ClientLimits, NativeConnection } from './native-connection.js';
 import {
   type NativeFrontDeps,
@@ -81,12 +82,12 @@ export class NativeFront implements Front {
 
   /** Serves a stream until it ends. */
   accept(stream: ClientStream): void {
-    const served = this.#served;
-    if (served === null) return stream.close();
+    const [served, gate] = [this.#served, this.#deps.gate()];
+    if (served === null || gate === null) return stream.close();
     const { clock, log, consoleLink } = this.#deps;
-    const isRoot = this.#deps.isRoot?.(stream) === true;
+    const access = new NativeAccess(gate, { ...stream.proof, isRoot: this.#deps.isRoot(stream) });
     const shared = { limits: this.#limits, meterOf: this.#meterOf };
-    const deps = { clock, log, isRoot, consoleLink, replica: served.replica, ...shared };
+    const deps = { clock, log, access, consoleLink, replica: served.replica, ...shared };
     const connection = new NativeConnection(stream, this.#settings, deps);
     this.#connections.set(connection, clock.monotonicMillis());
     connection.onEnd((reason) => {

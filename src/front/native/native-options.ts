@@ -7,6 +7,7 @@ import { recordBytesMaxDefault } from '../../base/limits.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { ClientStream } from '../../transport/api/transport.js';
+import type { Gate } from '../base/gate.js';
 
 /** The limits for each client. */
 export interface NativeFrontOptions {
@@ -51,8 +52,9 @@ export interface NativeFrontDeps {
   /** @default nobody reads the counts */
   readonly meters?: Meters;
   /** See the request `consoleLink`; null: the console is off. @default it is off */
-  readonly consoleLink?: (() => string | null) | undefined;
-  /** Whether a client has proved that it may do everything, as by the secret of the cluster. Others
-   * only get the status while authentication is on. @default none has */
-  readonly isRoot?: (stream: ClientStream) => boolean;
+  readonly consoleLink?: ((hasToken: boolean) => string | null) | undefined;
+  /** That of the replica in use. */
+  readonly gate: () => Gate | null;
+  /** Whether a client has proved that it may do everything, as by the secret of the cluster. */
+  readonly isRoot: (stream: ClientStream) => boolean;
 }

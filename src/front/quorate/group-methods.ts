@@ -11,7 +11,7 @@ import type { Reply } from '../../machine/commands/commands.js';
 import type { Consume, GroupState } from '../../machine/commands/group-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../grpc/api.js';
-import { sessionOf } from '../grpc/guarded-calls.js';
+import { checkWhileWaiting, sessionOf } from '../grpc/guarded-calls.js';
 import { grpcError, orFail, whileServing } from './calls.js';
 import * as messages from './messages.js';
 import { recordOf } from './stream-methods.js';
@@ -118,6 +118,7 @@ class Reception {
       // This is called while entries are applied.
       clock.afterTurn(() => this.#call.isOver || this.#ask());
     });
+    checkWhileWaiting(this.#call);
   }
 
   readonly #stopWaiting = (): void => {

@@ -14,7 +14,7 @@ import { fenced, wholeRange } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { type KeyRange, sequentialKey, type TxnOp } from '../../machine/commands/key-commands.js';
 import { type Backend, replyOf } from '../grpc/api.js';
-import { sessionOf } from '../grpc/guarded-calls.js';
+import { checkWhileWaiting, sessionOf } from '../grpc/guarded-calls.js';
 import { LockTurn, type Place } from '../grpc/lock-turn.js';
 import { badRequest, claimOf, grpcError, orFail, whileServing } from './calls.js';
 import * as messages from './messages.js';
@@ -145,4 +145,5 @@ function awaitTurn(
   });
   whileServing(backend, call, turn.cancel);
   if (call.isOver) turn.cancel();
+  checkWhileWaiting(call);
 }

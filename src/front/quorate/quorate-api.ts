@@ -7,6 +7,7 @@ import { statusCode } from '../../grpc/grpc-status.js';
 import { type Service, serverStreaming, unary } from '../../grpc/methods.js';
 import { enumeration, MessageType, string } from '../../grpc/protobuf.js';
 import { type ProtoFile, reflectionServices } from '../../grpc/reflection.js';
+import { wrongPassword } from '../base/gate.js';
 import type { LoginResult } from '../base/logins.js';
 import { type Api, type Backend, isServing, statusFor } from '../grpc/api.js';
 import { guarded } from '../grpc/guarded-calls.js';
@@ -88,7 +89,7 @@ function clusterMethods({ replica, gate }: Backend): Service {
         const answer = orFail(call, (result: LoginResult) => {
           if ('token' in result) call.reply(result);
           else if (result.fault === 'off') call.fail(badRequest('authentication is off').error);
-          else call.fail(grpcError({ code: 'UNAUTHENTICATED', message: 'wrong name or password' }));
+          else call.fail(grpcError(wrongPassword));
         });
         gate.logins.logIn({ ...login, host: call.client.host }, answer);
       },

@@ -7,6 +7,7 @@
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
 import { byteText, textBytes } from '../../machine/commands/byte-text.js';
 import { type Identity, zkError } from '../../machine/commands/znode-commands.js';
+import type { ZooKeeperAccess } from './access.js';
 import { opCode, type Proof, type Read, type Write } from './requests.js';
 
 /** The realm that ZooKeeper's clients expect. */
@@ -31,10 +32,12 @@ const failed: Read = { kind: 'known', error: zkError.authFailed };
 /** The authentication of one connection. */
 export class Authentication {
   readonly #deps: AuthenticationDeps;
+  readonly #access: Pick<ZooKeeperAccess, 'claim'>;
   /** That of the challenge which the client has not answered yet. */
   #nonce: string | null = null;
 
-  constructor(deps: AuthenticationDeps) {
+  constructor(deps: AuthenticationDeps, access: Pick<ZooKeeperAccess, 'claim'>) {
+    this.#access = access;
     this.#deps = deps;
   }
 
@@ -78,7 +81,8 @@ export class Authentication {
       return this.#response(fields, { nonce, password, method });
     };
     // Each nonce allows one attempt, so the time of this comparison is of no use to an attacker.
-    if (fields.get('response') !== responseTo('AUTHENTICATE')) return failed;
+    const isRight = fields.get('response') === responseTo('AUTHENTICATE');
+    if (!this.#access.claim(user, isRight)) return failed;
     const write = adding(opCode.sasl, [{ scheme: 'sasl', id: user }]);
     return { ...write, token: utf8Bytes(`rspauth=${responseTo('')}`) };
   }

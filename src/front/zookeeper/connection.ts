@@ -25,6 +25,8 @@ import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
 import type { Znode } from '../../machine/znodes/znode-tree.js';
 import { isPassword, passwordBytes, type ZnodeBook } from '../../machine/znodes/znodes.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
+import type { Gate } from '../base/gate.js';
+import { ZooKeeperAccess } from './access.js';
 import { Authentication } from './authentication.js';
 import { JuteReader, JuteWriter, WriterFull } from './jute.js';
 import { answerRead, type Reader } from './reads.js';
@@ -33,6 +35,7 @@ import { beginReply, writeConnected, writeWritten } from './replies.js';
 import {
   type Connect,
   opCode,
+  type Proof,
   type Read,
   readConnect,
   readRequest,
@@ -74,6 +77,10 @@ export const sliceMillis = 4;
 /** Reads of one node between two checks of the clock. */
 const readsBetweenLooks = 64;
 
+const opNames = new Map<number, string>(Object.entries(opCode).map(([name, code]) => [code, name]));
+
+const refused: Read = { kind: 'known', error: zkError.noAuth };
+
 /** Counts of frames and times, of one connection or of all. */
 export class Traffic {
   received = 0;
@@ -88,6 +95,7 @@ export class Traffic {
 export interface ConnectionHost {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
+  readonly gate: Gate;
   readonly book: ZnodeBook;
   readonly watches: Watches;
   readonly batches: WriteBatches;
@@ -95,8 +103,8 @@ export interface ConnectionHost {
   readonly traffic: Traffic;
   /** Whether there has been no leader for longer than a failover takes. */
   readonly isCutOff: boolean;
-  /** The meter of an operation, by its code. */
-  meterOf(code: number): RequestMeter;
+  /** The meter of an operation, by its name. */
+  meterOf(operation: string): RequestMeter;
   /** Calls `work` after this turn of the event loop. */
   schedule(connection: Connection): void;
   /** A connection holds this many more bytes of memory, or fewer. It may be closed for that. */
@@ -129,6 +137,7 @@ function errorName(error: ZkError): string | null {
 export class Connection implements Reader, Renewed {
   readonly host: ConnectionHost;
   readonly client: ZooKeeperClient;
+  readonly access: ZooKeeperAccess;
   /** See `ZnodeWrite`. */
   readonly attachment: number;
   readonly out = new JuteWriter(unsentBytesMax);
@@ -155,6 +164,8 @@ export class Connection implements Reader, Renewed {
   /** The size of the last write to the socket, if it must drain first; else 0. */
   #drainingBytes = 0;
   #isPaused = false;
+  /** A password is being checked. Later requests must wait for their user. */
+  #isLoggingIn = false;
 
   constructor(
     socket: ByteSocket,
@@ -167,7 +178,8 @@ export class Connection implements Reader, Renewed {
     this.client = client;
     this.attachment = attachment;
     this.identities = client.identities;
-    this.#authentication = new Authentication(host.deps);
+    this.access = new ZooKeeperAccess(host.gate, client);
+    this.#authentication = new Authentication(host.deps, this.access);
     this.establishedAt = Math.floor(host.deps.clock.wallMillis());
     this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
     socket.on('close', () => this.close('the client has left'));
@@ -307,6 +319,7 @@ export class Connection implements Reader, Renewed {
   #mayRead(): boolean {
     const phase = this.#phase;
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
+    if (this.#isLoggingIn) return false;
     if (this.#open.length >= openMax || this.#openBytes >= openBytesMax) return false;
     // This read can take long and still have a short reply. Many would block the machine.
     if (this.#open.last()?.request.kind === 'ephemerals') return false;
@@ -334,7 +347,7 @@ export class Connection implements Reader, Renewed {
     const { book } = this.host;
     const known = book.sessions.get(this.session);
     const isForeign = known !== undefined && !isPassword(known, password);
-    if (mayBeReadOnly !== true || lastZxid > book.zxid || isForeign) {
+    if (mayBeReadOnly !== true || lastZxid > book.zxid || isForeign || this.access.isUnsure) {
       return this.close('this server has no leader');
     }
     this.session ||= this.attachment;
@@ -372,14 +385,18 @@ export class Connection implements Reader, Renewed {
       this.#sent();
       return true;
     }
-    const request = this.#prepare(readRequest(code, this.#in));
+    const read = readRequest(code, this.#in);
+    const operation = opNames.get(code) ?? 'unknown';
+    const request = this.access.decide(operation) === null ? this.#prepare(read) : refused;
     const error = request.kind === 'known' ? request.error : zkError.none;
     const isLast = error === zkError.authFailed || error === zkError.unimplemented;
     if (isLast || code === opCode.closeSession) this.#phase = 'ending';
-    const meter = this.host.meterOf(code);
+    const meter = this.host.meterOf(operation);
     const open = { xid, request, bytes, cameAt, meter, begun: meter.begin() };
     if (request.kind !== 'write' && this.#open.length === 0) {
       this.#answer(open, request);
+      // In read-only mode, a proof is no write.
+      if (read.kind === 'auth' && !isLast) this.#logIn(read, () => undefined);
       return request.kind === 'node';
     }
     this.#open.push(open);
@@ -387,8 +404,24 @@ export class Connection implements Reader, Renewed {
     if (request.kind !== 'write') return true;
     this.#openWrites += 1;
     this.#sequence += 1;
-    this.#submit(request.request, bytes);
+    if (read.kind !== 'auth' || !this.#logIn(read, () => this.#submit(request.request, bytes))) {
+      this.#submit(request.request, bytes);
+    }
     return true;
+  }
+
+  /** Calls `then` when the password is checked. @returns false: the proof has none to check */
+  #logIn(proof: Proof, then: () => void): boolean {
+    this.#isLoggingIn = this.access.logIn(proof, (error) => {
+      // The machine may be applying an entry now.
+      this.host.deps.clock.afterTurn(() => {
+        this.#isLoggingIn = false;
+        if (error !== null) return this.close(error.message);
+        if (this.#phase !== 'closed') then();
+        this.work();
+      });
+    });
+    return this.#isLoggingIn;
   }
 
   /** Verifies proofs. In read-only mode it also replaces writes by their answers. */
@@ -405,8 +438,10 @@ export class Connection implements Reader, Renewed {
     return { kind: 'known', error: zkError.none, ...(token && { token }) };
   }
 
-  #submit(request: ZnodeRequest, bytes: number): void {
+  #submit(asked: ZnodeRequest, bytes: number): void {
     const { session, attachment } = this;
+    const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
+    const request = caller === undefined ? asked : { ...asked, caller };
     this.host.batches.add({ session, attachment, sequence: this.#sequence, request }, bytes);
   }
 

@@ -16,11 +16,11 @@ import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
 import type { Znode } from '../../machine/znodes/znode-tree.js';
 import type { ZnodeBook, ZnodeListener } from '../../machine/znodes/znodes.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import type { Gate } from '../base/gate.js';
 import type { ServerSession } from '../base/server-session.js';
 import { Connection, type ConnectionHost, sliceMillis, type Traffic } from './connection.js';
 import { configText } from './members.js';
 import { Renewals } from './renewals.js';
-import { opCode } from './requests.js';
 import { Watches } from './watches.js';
 import { WriteBatches } from './write-batches.js';
 import type {
@@ -41,8 +41,6 @@ const leaderlessMillisMax = 900;
 const configMillis = 1000;
 const warningMillis = 60_000;
 
-const opNames = new Map<number, string>(Object.entries(opCode).map(([name, code]) => [code, name]));
-
 /** What lasts longer than a tree. */
 export interface Surroundings {
   readonly settings: ZooKeeperSettings;
@@ -59,6 +57,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
   readonly traffic: Traffic;
+  readonly gate: Gate;
+  readonly meterOf: (operation: string) => RequestMeter;
   readonly book: ZnodeBook;
   readonly watches = new Watches();
   readonly batches: WriteBatches;
@@ -66,7 +66,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   /** By attachment. */
   readonly all = new Map<number, Connection>();
   readonly #around: Surroundings;
-  readonly #meterOf: (method: string) => RequestMeter;
+  readonly #stopChecks: () => void;
   readonly #bySession = new Map<LeaseId, Connection>();
   readonly #scheduled = new Set<Connection>();
   #willWork = false;
@@ -76,7 +76,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   #configAt = 0;
   #warnAt = 0;
 
-  constructor(book: ZnodeBook, around: Surroundings) {
+  constructor(book: ZnodeBook, gate: Gate, around: Surroundings) {
     const { deps, replica, session } = around;
     const { clock } = deps;
     this.settings = around.settings;
@@ -84,7 +84,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.traffic = around.traffic;
     this.book = book;
     this.#around = around;
-    this.#meterOf = deps.meters.protocol('zookeeper');
+    this.gate = gate;
+    this.meterOf = deps.meters.protocol('zookeeper');
     // 52 random bits: two servers, or two runs of one, do not use the same numbers.
     const [high = 0, ...low] = deps.randomBytes(7);
     this.#lastAttachment = low.reduce((number, byte) => number * 256 + byte, high % 16);
@@ -101,6 +102,13 @@ export class Connections implements ConnectionHost, ZnodeListener {
       },
     });
     book.listener = this;
+    let hadUsers = gate.hasUsers;
+    this.#stopChecks = replica.onAuthChanged(() => {
+      // No password was checked so far. Clients send theirs again on a new connection.
+      if (gate.hasUsers && !hadUsers)
+        for (const one of this.all.values()) one.close('it must log in');
+      hadUsers = gate.hasUsers;
+    });
   }
 
   get heldBytes(): number {
@@ -122,6 +130,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   /** Closes all connections. Their clients continue their sessions on new ones. */
   stop(reason: string): void {
     this.book.listener = null;
+    this.#stopChecks();
     this.#timer?.cancel();
     this.renewals.stop();
     for (const connection of this.all.values()) connection.close(reason);
@@ -150,10 +159,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
   }
 
   // ---- for the connections ----
-
-  meterOf(code: number): RequestMeter {
-    return this.#meterOf(opNames.get(code) ?? 'unknown');
-  }
 
   schedule(connection: Connection): void {
     this.#scheduled.add(connection);

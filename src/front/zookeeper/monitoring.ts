@@ -5,6 +5,7 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
+import { action, type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { Connection, Traffic } from './connection.js';
 import type { Connections } from './connections.js';
@@ -74,6 +75,15 @@ const localReports: typeof reports = {
     return head + owners.join('');
   },
 };
+
+/** Checks of health use these words, and the pages of the same names. */
+const forAnyone = ['ruok', 'isro', 'is_read_only', 'srvr', 'server_stats'];
+
+/** What a word or a page of the AdminServer needs while authentication is on; null: nothing. */
+export function needOfWord(word: string): Need | null {
+  if (forAnyone.includes(word)) return null;
+  return word in localReports ? 'root' : [toRead(action('metrics'))];
+}
 
 /** The answer to a four-letter word. */
 export function answerWord(word: string, isOnThisHost: boolean, deps: MonitoringDeps): string {

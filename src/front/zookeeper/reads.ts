@@ -2,8 +2,8 @@
  * Answers the requests that do not go through the log, from this server's own tree. Source:
  * FinalRequestProcessor.java and DataTree.java of Apache ZooKeeper 3.8.4.
  *
- * Invariants: nothing about a node but its existence is sent to a client that may not read it. A
- * watch begins at exactly the state that the reply shows.
+ * Invariants: nothing about a node is sent to a user who may not read it, and only its existence to
+ * a client whom its ACL excludes. A watch begins at exactly the state that the reply shows.
  */
 
 import { unreachable } from '../../base/assert.js';
@@ -56,8 +56,9 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
       break;
     case 'ephemerals': {
       const prefix = ['', '/'].includes(read.prefix.trim()) ? '' : read.prefix;
+      const isWanted = (path: string) => path.startsWith(prefix) && reader.access.mayRead(path);
       beginReply(out, xid, zxid, error);
-      out.strings(tree.ephemeralsOf(reader.session).filter((path) => path.startsWith(prefix)));
+      out.strings(tree.ephemeralsOf(reader.session).filter(isWanted));
       break;
     }
     case 'whoAmI':
@@ -79,6 +80,9 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
 /** Finds the node of a read, and sets the watch that it asks for. */
 function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkError {
   const { book, watches: all } = reader.host;
+  // Recipes that create a path ask whether the root exists.
+  const isForAll = code === opCode.exists && path === '/' && reader.access.isLoggedIn;
+  if (!isForAll && !reader.access.mayRead(path || '/')) return zkError.noAuth;
   // ZooKeeper has its root under both names.
   const node = book.tree.find(path || '/');
   if (node === undefined) {
@@ -140,7 +144,7 @@ function setWatches(reader: Reader, request: SetWatches): void {
   const restore = (paths: readonly string[], kind: number, missed: Missed): void => {
     for (const path of paths) {
       const node = book.tree.find(path);
-      const type = missed(node);
+      const type = reader.access.mayRead(path) ? missed(node) : null;
       if (type === null) watches.add(reader, path, kind);
       else if (node === undefined || allows(node.acl.entries, permission.read, reader.identities)) {
         reader.out.raw(eventFrame(type, path));
@@ -174,6 +178,7 @@ function changeWatch(reader: Reader, { code, path, type }: Read & { kind: 'watch
   const { watches } = reader.host;
   const kinds = (code === opCode.addWatch ? kindByMode : kindsByType)[type] ?? 0;
   if (kinds === 0) return zkError.marshalling;
+  if (code === opCode.addWatch && !reader.access.mayRead(path)) return zkError.noAuth;
   if (code === opCode.addWatch) watches.add(reader, path, kinds);
   else if ((watches.kindsOf(reader, path) & kinds) === 0) return zkError.noWatcher;
   else if (code === opCode.removeWatches) watches.remove(reader, path, kinds);

@@ -10,6 +10,7 @@ import type { Identity } from '../../machine/commands/znode-commands.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
 import { type EventType, eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
 import { parentOf, pathCharsMax } from '../../machine/znodes/znode-path.js';
+import type { ZooKeeperAccess } from './access.js';
 import { JuteWriter } from './jute.js';
 
 /** The kinds of watches, as bits. A connection may have all of them on one path. */
@@ -31,6 +32,7 @@ const watchCost = 300;
 /** A connection, as its watches see it. */
 export interface Watcher {
   readonly identities: readonly Identity[];
+  readonly access: Pick<ZooKeeperAccess, 'mayRead' | 'isLoggedIn'>;
   /** Its watched paths, and their estimated memory in bytes. Only `Watches` changes them. */
   readonly watched: Set<string>;
   watchBytes: number;
@@ -111,7 +113,8 @@ export class Watches {
     if (found.size === 0) return;
     const frame = eventFrame(type, path);
     for (const watcher of found) {
-      if (allows(acl.entries, permission.read, watcher.identities)) watcher.notify(frame);
+      const isInAcl = allows(acl.entries, permission.read, watcher.identities);
+      if (isInAcl && watcher.access.mayRead(path)) watcher.notify(frame);
     }
   }
 

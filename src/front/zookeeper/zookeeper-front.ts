@@ -10,10 +10,11 @@ import { utf8Bytes } from '../../base/utf8.js';
 import { byteText } from '../../machine/commands/byte-text.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Front } from '../base/front.js';
+import { Pass } from '../base/gate.js';
 import { ServerSession } from '../base/server-session.js';
 import { type Connection, Traffic } from './connection.js';
 import { Connections, isCutOff, type Surroundings } from './connections.js';
-import { adminPages, answerWord, type MonitoringDeps } from './monitoring.js';
+import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.js';
 import {
   type ByteSocket,
   closeSoon,
@@ -101,7 +102,7 @@ export class ZooKeeperFront implements Front {
   #begin(socket: ByteSocket, client: ZooKeeperClient, first: Uint8Array): Connection | null {
     if (first[0] !== 0) {
       const word = byteText(first.subarray(0, 4));
-      socket.write(utf8Bytes(answerWord(word, client.isOnThisHost, this.#monitoring)));
+      socket.write(utf8Bytes(this.#answerWord(word, client)));
       closeSoon(socket, this.#deps.clock);
       return null;
     }
@@ -112,13 +113,29 @@ export class ZooKeeperFront implements Front {
     return connection ?? null;
   }
 
+  #answerWord(word: string, client: ZooKeeperClient): string {
+    const need = needOfWord(word);
+    const gate = this.#deps.gate();
+    const pass = gate && need && new Pass(gate, 'zookeeper', { client, token: undefined });
+    const denial =
+      pass &&
+      gate.decide(
+        pass,
+        word,
+        pass.denial(() => need),
+      );
+    if (denial) return `${word} is not executed: ${denial.message}\n`;
+    return answerWord(word, client.isOnThisHost, this.#monitoring);
+  }
+
   /** The connections of the present tree; null: this server is in no cluster. */
   #current(): Connections | null {
     const book = this.#around?.replica.znodes ?? null;
-    if (book === null || this.#around === null) return null;
+    const gate = this.#deps.gate();
+    if (book === null || gate === null || this.#around === null) return null;
     if (this.#connections?.book !== book) {
       this.#connections?.stop('this server has installed a snapshot');
-      this.#connections = new Connections(book, this.#around);
+      this.#connections = new Connections(book, gate, this.#around);
     }
     return this.#connections;
   }

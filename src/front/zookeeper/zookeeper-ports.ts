@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { Identity } from '../../machine/commands/znode-commands.js';
+import type { Gate } from '../base/gate.js';
 import type { AuthenticationDeps } from './authentication.js';
 
 /** Settings of the front end. */
@@ -26,6 +27,8 @@ export interface ZooKeeperDeps extends AuthenticationDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
+  /** That of the replica in use. */
+  readonly gate: () => Gate | null;
   /** Lines for the four-letter words `conf`, `envi` and `mntr` that only the server knows. */
   readonly describe: (word: 'conf' | 'envi' | 'mntr') => Readonly<Record<string, string | number>>;
 }
@@ -35,6 +38,9 @@ export interface ZooKeeperClient {
   /** `host:port` */
   readonly remoteAddress: string;
   readonly isOnThisHost: boolean;
+  /** See `Credentials`. */
+  readonly host?: string;
+  readonly certifiedName?: string | undefined;
   /** What the connection proves: `ip`, and `x509` if the client has a certificate. */
   readonly identities: readonly Identity[];
 }

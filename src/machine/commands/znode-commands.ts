@@ -5,6 +5,7 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Index, Term } from '../../raft/types.js';
+import type { Caller } from './auth-commands.js';
 import type { SessionTag } from './session-tag.js';
 
 /** ZooKeeper's error codes, as its clients get them. */
@@ -100,6 +101,8 @@ export interface ConnectSession {
   readonly lastZxid: number;
   /** What the connection itself proves: its address and its certificate. */
   readonly identities: readonly Identity[];
+  /** The user of its certificate. @default none */
+  readonly caller?: Caller;
 }
 
 /** What a write does. */
@@ -108,8 +111,8 @@ export type ZnodeRequest =
   | ConnectSession
   /** All operations succeed, or none has an effect. Each sees the earlier ones. */
   | { readonly op: 'multi'; readonly ops: readonly ZnodeOp[] }
-  /** Adds identities that the server has verified. */
-  | { readonly op: 'auth'; readonly identities: readonly Identity[] }
+  /** Adds identities that the server has verified. `caller`: the user from now on. */
+  | { readonly op: 'auth'; readonly identities: readonly Identity[]; readonly caller?: Caller }
   /** Changes nothing. A server that has applied it has all earlier writes. */
   | { readonly op: 'sync' }
   | { readonly op: 'close' }

@@ -9,6 +9,7 @@
  */
 
 import { idempotencyKeyBytesMax, leaseTtlMillisMax } from '../../base/limits.js';
+import { utf8Bytes } from '../../base/utf8.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import type { KeyResult, WriteOp } from '../commands/key-commands.js';
@@ -40,11 +41,13 @@ export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> 
     this.#parts = parts;
   }
 
-  apply(meta: ApplyMeta, { key, ttlMillis, write }: WriteOnce): Reply {
+  /** @param user each has its own keys, or one could get the replies of another. @default none */
+  apply(meta: ApplyMeta, { key, ttlMillis, write }: WriteOnce, user?: string): Reply {
     if (key.length > idempotencyKeyBytesMax || ttlMillis < 1 || ttlMillis > leaseTtlMillisMax) {
       return refused(meta, 'BAD_REQUEST', 'an idempotency key or its duration is out of range');
     }
-    const id = byteText(key);
+    const owner = user === undefined ? '' : byteText(utf8Bytes(`\0${user.length} ${user}`));
+    const id = owner + byteText(key);
     const first = this.deadlines.get(id);
     if (first !== undefined) return first.reply;
     const reply = this.#parts.keys.write(meta, write);

@@ -10,6 +10,7 @@ import {
   flag,
   leaseId,
   list,
+  maybe,
   optional,
   record,
   text,
@@ -20,6 +21,7 @@ import {
   type Variants,
 } from '../../wire/bytes/format.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
+import { caller as callerFormat } from '../auth/auth-format.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import {
   type AclEntry,
@@ -47,6 +49,7 @@ const data = optional(blob);
 const many = <T>(of: Format<T>): Format<readonly T[]> => list(u32, of, commandBytesMax, 'items');
 
 const identities = many(record<Identity>({ scheme: name, id: name }));
+const caller = maybe(callerFormat);
 
 const acl = many<AclEntry>({
   write: (writer, { permissions, scheme, id }) => {
@@ -116,9 +119,9 @@ const request = union<ZnodeRequest, 'op'>(
     multi: { code: 6, body: record({ ops: many(union<ZnodeOp, 'op'>('op', ops, 'an op')) }) },
     connect: {
       code: 7,
-      body: record({ password: blob, timeoutMillis: u32, lastZxid: u64, identities }),
+      body: record({ password: blob, timeoutMillis: u32, lastZxid: u64, identities, caller }),
     },
-    auth: { code: 8, body: record({ identities }) },
+    auth: { code: 8, body: record({ identities, caller }) },
     sync: { code: 9, body: record({}) },
     close: { code: 10, body: record({}) },
     setConfig: { code: 11, body: record({ index: u64, data: blob }) },
@@ -161,7 +164,14 @@ const rows: RowFormats<ZnodeRow> = {
   znodeTree: { code: 70, body: record({ zxid: u64, configIndex: u64, nodes: u64 }) },
   znodeSession: {
     code: 71,
-    body: record({ id: leaseId, password: blob, attachment: u64, sequence: u64, identities }),
+    body: record({
+      id: leaseId,
+      password: blob,
+      attachment: u64,
+      sequence: u64,
+      identities,
+      caller,
+    }),
   },
   znodeAcl: { code: 72, body: record({ entries: acl }) },
   znode: {

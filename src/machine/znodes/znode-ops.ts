@@ -9,6 +9,8 @@
 
 import { unreachable } from '../../base/assert.js';
 import type { LeaseId } from '../../base/lease-id.js';
+import { type Need, named, toRead, toWrite } from '../commands/auth-commands.js';
+import { prefixed } from '../commands/built-commands.js';
 import {
   addsData,
   type CreateZnode,
@@ -46,6 +48,8 @@ export interface WriteContext {
   readonly timeMillis: number;
   readonly isFull: boolean;
   readonly session: { readonly id: LeaseId; readonly identities: readonly Identity[] };
+  /** Whether the user of the session has a permission; null: authentication is off. */
+  readonly isPermitted: ((need: Need) => boolean) | null;
   /** How many more nodes the whole command may scan for new quotas. */
   readonly scans: { left: number };
   /** Operations add their events here. */
@@ -54,6 +58,7 @@ export interface WriteContext {
 
 /** Carries out an operation. @returns the node after it (a deleted one as it was), or the error. */
 export function applyOp(context: WriteContext, op: ZnodeOp): Znode | ZkError {
+  if (context.isPermitted?.(needOf(op)) === false) return zkError.noAuth;
   if (context.isFull && addsData(op)) return zkError.quotaExceeded;
   switch (op.op) {
     case 'create':
@@ -71,6 +76,12 @@ export function applyOp(context: WriteContext, op: ZnodeOp): Znode | ZkError {
     default:
       return unreachable(op);
   }
+}
+
+/** What an operation needs of the roles of its user. */
+function needOf(op: ZnodeOp): Need {
+  if (op.op === 'create' && isSequential(op.mode)) return [toWrite(prefixed('znodes', op.path))];
+  return [(op.op === 'check' ? toRead : toWrite)(named('znodes', op.path))];
 }
 
 /** Deletes a node without children, without any check. */

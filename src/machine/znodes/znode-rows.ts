@@ -4,6 +4,7 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Index } from '../../raft/types.js';
+import type { Caller } from '../commands/auth-commands.js';
 import type { AclEntry, Identity } from '../commands/znode-commands.js';
 import type { Deadline } from '../deadlines.js';
 
@@ -36,6 +37,8 @@ export interface ZnodeSession {
   sequence: number;
   /** The identities of that connection. */
   identities: readonly Identity[];
+  /** Whose permissions its writes need. @default nobody has logged in */
+  caller?: Caller | undefined;
 }
 
 /** Rows of the tree. */

@@ -13,6 +13,7 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMin, scannedMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
+import { type AuthBook, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
 import {
@@ -87,6 +88,7 @@ export interface ZnodeBook {
 /** The parts of the machine that the tree depends on. */
 interface ZnodeParts {
   readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'renew' | 'revoke'>;
+  readonly auth: AuthBook;
   readonly members: { readonly newest: { readonly index: Index } | null };
 }
 
@@ -205,7 +207,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     }
     session.attachment = write.attachment;
     session.sequence = 0;
-    this.#identify(session, request.identities);
+    this.#identify(session, request.identities, request.caller);
     const timeoutMillis = leases.renew(session.id);
     this.listener?.connected(session, timeoutMillis);
   }
@@ -244,15 +246,21 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     else if (request.op === 'auth') {
       const identities = withIdentities(session.identities, request.identities);
       if (identities === null) error = zkError.authFailed;
-      else this.#identify(session, identities);
+      else this.#identify(session, identities, request.caller ?? session.caller);
     } else if (request.op !== 'sync') {
       const zxid = this.#zxid + 1;
-      const context = { tree: this.#tree, zxid, timeMillis, isFull, scans, session, events: [] };
+      const [tree, isPermitted] = [this.#tree, this.#permissionsOf(session)];
+      const context = { tree, zxid, timeMillis, isFull, scans, session, isPermitted, events: [] };
       if (request.op === 'multi') error = applyAll(context, request.ops, nodes);
       else error = applyOne(context, request as ZnodeOp, nodes);
       if (error === zkError.none) this.#commit(context);
     }
     this.listener?.written(write, error, nodes);
+  }
+
+  #permissionsOf({ caller = anonymous }: ZnodeSession): WriteContext['isPermitted'] {
+    const { auth } = this.#parts;
+    return auth.state.tokenKey === null ? null : (need: Need) => auth.denial(caller, need) === null;
   }
 
   #setConfig({ timeMillis }: ApplyMeta, config: { index: Index; data: Uint8Array }): void {
@@ -291,9 +299,10 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     }
   }
 
-  #identify(session: ZnodeSession, identities: ZnodeSession['identities']): void {
+  #identify(session: ZnodeSession, identities: ZnodeSession['identities'], caller?: Caller): void {
     this.#identityChars += charsOf(identities) - charsOf(session.identities);
     session.identities = identities;
+    if (session.caller !== caller) session.caller = caller;
   }
 
   /** @returns false if the row contradicts earlier ones. */
@@ -321,7 +330,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     const password = Uint8Array.from(row.password);
     const session = { id, password, attachment, sequence, identities: [] };
     this.sessions.set(id, session);
-    this.#identify(session, row.identities);
+    this.#identify(session, row.identities, row.caller);
     return true;
   }
 

@@ -30,6 +30,7 @@ export function nodeLogins(
     read,
     hash: (password, answer) => passwords.hash(password, bcryptCost, answer),
     verify: (attempt, hash, answer) => passwords.verify(attempt, hash, answer),
+    count: (attempt, isRight) => passwords.count(attempt, isRight),
   };
 }
 

@@ -106,6 +106,15 @@ export class Passwords {
     this.#add(host, { refuse, run });
   }
 
+  /** See `LoginOptions.count`. */
+  count(attempt: Omit<Attempt, 'password'>, isRight: boolean): boolean {
+    const [host, user] = [`host ${attempt.host}`, `user ${attempt.name}`];
+    if (this.#isBlocked(host, user)) return false;
+    if (isRight) return true;
+    this.#failed(host, user);
+    return false;
+  }
+
   #add(host: string, job: Job): void {
     this.#queue.add(host, job)?.refuse(busy);
     this.#work();

@@ -78,6 +78,17 @@ export interface TransportHandlers {
   client(stream: ClientStream): void;
 }
 
+/** What a client has proved to the server by its handshake. */
+export interface ClientProof {
+  /** Its IP address. */
+  readonly host: string;
+  readonly hasSecret: boolean;
+  /** The user that its certificate names. */
+  readonly certifiedName: string | undefined;
+  /** Nothing but a login can give it access, so it has none while authentication is off. */
+  readonly needsLogin: boolean;
+}
+
 /** A stream between a client and a server: frames both ways, in order. */
 export interface ClientStream {
   /** A random id of the client: the same on all its streams, at both ends. */
@@ -85,6 +96,8 @@ export interface ClientStream {
   readonly remoteAddress: string;
   /** The other end is on this machine, as in `LinkPath`. */
   readonly isOnThisHost: boolean;
+  /** Set at the server, for a client that came by a socket. */
+  readonly proof?: ClientProof | undefined;
   /** The other end is in this process. */
   readonly isInProcess?: true;
   /** Set if the server had already reached its limit of clients: this limit. Such a stream serves

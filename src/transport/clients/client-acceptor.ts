@@ -15,10 +15,11 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/clock.js';
 import type { Usage } from '../../base/usage.js';
 import type { Address } from '../../wire/bytes/addresses.js';
-import { remoteAddressOf } from '../addresses/socket-path.js';
+import { isOnThisHost, plainHost, remoteAddressOf } from '../addresses/socket-path.js';
 import { listenFault } from '../api/listen-fault.js';
+import type { ClientProof } from '../api/transport.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
-import { clientProtocol, clientTls, readIdentity } from './client-encryption.js';
+import { certifiedProtocol, clientProtocol, clientTls, readIdentity } from './client-encryption.js';
 import { FairQueue } from './fair-queue.js';
 import {
   accessFault,
@@ -26,6 +27,7 @@ import {
   clientPathOf,
   createTlsServer,
   type HttpHandler,
+  type Protection,
 } from './http-access.js';
 import { NewConnection } from './new-connection.js';
 import { type ZooKeeperService, zooKeeperClientOf, zooKeeperFault } from './zookeeper-access.js';
@@ -56,7 +58,7 @@ export interface ClientAcceptorDeps {
   /** Limit for the first bytes of a connection, and again for its handshake, milliseconds. */
   readonly handshakeMillisMax: number;
   /** A client has completed its handshake. */
-  readonly accepted: (socket: TLSSocket, clientId: string) => void;
+  readonly accepted: (socket: TLSSocket, clientId: string, proof: ClientProof) => void;
   /** Serves a connection that uses HTTP. @default it is closed */
   readonly http?: HttpHandler | undefined;
   /** Whether authentication is on. @default it is off */
@@ -82,7 +84,7 @@ export class ClientAcceptor {
   readonly #handshakes = new Map<string, () => void>();
   readonly #open = new Set<Socket>();
   #isClosed = false;
-  readonly #clientIds = new WeakMap<TLSSocket, string>();
+  readonly #identities = new WeakMap<TLSSocket, { clientId: string; hasSecret: boolean }>();
   #isScheduled = false;
   /** A client was added to the queue since the last turn. */
   #hasArrival = false;
@@ -99,7 +101,10 @@ export class ClientAcceptor {
     };
     this.#tls = createServer(options, (socket) => {
       this.#handshakes.get(remoteAddressOf(socket))?.();
-      deps.accepted(socket, this.#clientIds.get(socket) ?? '');
+      const { clientId = '', hasSecret = false } = this.#identities.get(socket) ?? {};
+      const host = plainHost(socket.remoteAddress ?? '');
+      const needsLogin = deps.secret !== null && !hasSecret;
+      deps.accepted(socket, clientId, { host, hasSecret, certifiedName: undefined, needsLogin });
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
     const { certificates, handshakeMillisMax } = deps;
@@ -107,7 +112,8 @@ export class ClientAcceptor {
     this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#https?.on('secureConnection', (socket) => {
       this.#handshakes.get(remoteAddressOf(socket))?.();
-      if (socket.alpnProtocol) this.#acceptHttp(socket);
+      if (socket.alpnProtocol === certifiedProtocol) this.#acceptCertified(socket);
+      else if (socket.alpnProtocol) this.#acceptHttp(socket);
       else this.#recogniseInTls(socket);
     });
   }
@@ -196,10 +202,25 @@ export class ClientAcceptor {
     this.#schedule();
   }
 
+  get #protection(): Protection {
+    const { secret, certificates = null } = this.#deps;
+    return { certificates, hasSecret: secret !== null, hasUsers: this.#deps.hasUsers?.() === true };
+  }
+
+  /** A client of the native protocol that uses certificates instead of the secret. */
+  #acceptCertified(socket: TLSSocket): void {
+    const protection = this.#protection;
+    const { host, certifiedName } = clientPathOf(socket, protection);
+    const needsLogin = protection.hasSecret && protection.certificates?.ca === undefined;
+    const proof = { host, hasSecret: false, certifiedName, needsLogin };
+    if (!needsLogin || protection.hasUsers)
+      this.#deps.accepted(socket, remoteAddressOf(socket), proof);
+    else socket.destroy();
+  }
+
   #acceptHttp(socket: Socket): void {
-    const { secret, http, certificates = null, unknownPeer } = this.#deps;
-    const hasUsers = this.#deps.hasUsers?.() === true;
-    const protection = { certificates, hasSecret: secret !== null, hasUsers };
+    const { http, unknownPeer } = this.#deps;
+    const protection = this.#protection;
     const client = clientPathOf(socket, protection);
     const fault = accessFault(client, protection);
     if (fault !== null) unknownPeer(remoteAddressOf(socket), fault);
@@ -209,7 +230,7 @@ export class ClientAcceptor {
 
   #acceptZooKeeper(socket: Socket): void {
     const { secret, zooKeeper, certificates = null, unknownPeer } = this.#deps;
-    const client = zooKeeperClientOf(socket);
+    const client = zooKeeperClientOf(socket, clientPathOf(socket, this.#protection).certifiedName);
     // Otherwise a stranger could fill the memory of a cluster that has users.
     const isClosed = secret !== null || this.#deps.hasUsers?.() === true;
     const fault = zooKeeper?.isOpen ? null : zooKeeperFault(client, certificates, isClosed);
@@ -268,11 +289,20 @@ export class ClientAcceptor {
 
   #keyOf(socket: TLSSocket, identity: string): Uint8Array | null {
     const { clientId, hasSecret, key } = readIdentity(identity, this.#deps.secret);
-    this.#clientIds.set(socket, clientId);
-    if (key === null) {
-      const reason = hasSecret ? 'it has another secret' : 'it speaks without a secret';
-      this.#deps.unknownPeer(remoteAddressOf(socket), reason);
-    }
-    return key;
+    this.#identities.set(socket, { clientId, hasSecret });
+    if (key !== null && (hasSecret || this.#servesOpenKey(socket))) return key;
+    const reason = hasSecret ? 'it has another secret' : 'it speaks without a secret';
+    this.#deps.unknownPeer(remoteAddressOf(socket), reason);
+    return null;
+  }
+
+  /** The open key proves nothing about the server. So a closed cluster takes it only from a client
+   * that can log in, and could send its password by HTTP without TLS. */
+  #servesOpenKey(socket: TLSSocket): boolean {
+    const protection = this.#protection;
+    if (!protection.hasSecret) return true;
+    const isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
+    const fault = accessFault({ isOnThisHost: isHere, usesTls: false }, protection);
+    return protection.hasUsers && fault === null;
   }
 }

@@ -5,7 +5,15 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
+import { isIP } from 'node:net';
+import {
+  type ConnectionOptions,
+  connect,
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  type TLSSocket,
+} from 'node:tls';
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { type Address, parseAddress } from '../../wire/bytes/addresses.js';
@@ -15,7 +23,7 @@ import type { ClientDialer, ClientStream } from '../api/transport.js';
 import { tickMillis } from '../api/transport-options.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
 import { TurnFlusher } from '../streams/stream-writer.js';
-import { clientProtocol, clientTls, offerOf } from './client-encryption.js';
+import { certifiedProtocol, clientProtocol, clientTls, offerOf } from './client-encryption.js';
 import { SocketClientStream } from './client-stream.js';
 
 /** Options of `createClientDialer`. */
@@ -27,12 +35,15 @@ export interface ClientDialerOptions {
   readonly silenceMillisMax?: number;
   /** The secret of a closed cluster. @default null: the cluster is open */
   readonly secret?: NetworkSecret | null;
+  /** Certificates as PEM, to use instead of the secret. @default null: none */
+  readonly tls?: Pick<SecureContextOptions, 'ca' | 'cert' | 'key'> | null;
 }
 
 const defaults = Object.freeze({
   queueBytesMax: 16 * 1024 * 1024,
   silenceMillisMax: 5000,
   secret: null,
+  tls: null,
 });
 
 /** Limit until the connection is accepted, milliseconds. */
@@ -68,6 +79,8 @@ export function createClientDialer(
 class TlsClientDialer implements ClientDialer {
   readonly #clientId = randomBytes(8).toString('hex');
   readonly #options: Required<ClientDialerOptions>;
+  /** Null: it uses a pre-shared key. */
+  readonly #certificates: SecureContext | null;
   readonly #clock: Clock;
   readonly #flusher: TurnFlusher;
   readonly #streams = new Set<SocketClientStream>();
@@ -78,6 +91,8 @@ class TlsClientDialer implements ClientDialer {
 
   constructor(options: Required<ClientDialerOptions>, clock: Clock) {
     this.#options = options;
+    this.#certificates =
+      options.tls && createSecureContext({ ...options.tls, minVersion: 'TLSv1.3' });
     this.#clock = clock;
     this.#flusher = new TurnFlusher(clock);
   }
@@ -116,15 +131,7 @@ class TlsClientDialer implements ClientDialer {
   #open({ host, port }: Address, signal: AbortSignal, accepted: () => void): Promise<TLSSocket> {
     return new Promise((resolve, reject) => {
       const { secret } = this.#options;
-      secureContext ??= createSecureContext({ ...clientTls, ca: [] });
-      const socket = connect({
-        host,
-        port,
-        secureContext,
-        ALPNProtocols: [clientProtocol],
-        pskCallback: () => offerOf(this.#clientId, secret),
-        ...socketOptions,
-      });
+      const socket = connect({ host, port, ...this.#encryption(host), ...socketOptions });
       // The process may end while the connection is open (client/connect.ts).
       socket.unref();
       const giveUp = (): void => fail(new Error('no answer in time'));
@@ -138,7 +145,8 @@ class TlsClientDialer implements ClientDialer {
         settle();
         socket.on('error', () => undefined);
         socket.destroy();
-        reject(isAccepted ? new Error(tlsFault(error, secret !== null)) : error);
+        const isOfKey = isAccepted && this.#certificates === null;
+        reject(isOfKey ? new Error(tlsFault(error, secret !== null)) : error);
       };
       let late = afterEvents(this.#clock, acceptMillisMax, giveUp);
       signal.addEventListener('abort', giveUp);
@@ -155,6 +163,16 @@ class TlsClientDialer implements ClientDialer {
       });
       if (signal.aborted) giveUp();
     });
+  }
+
+  #encryption(host: string): ConnectionOptions {
+    if (this.#certificates !== null) {
+      const name = isIP(host) === 0 && { servername: host };
+      return { secureContext: this.#certificates, ALPNProtocols: [certifiedProtocol], ...name };
+    }
+    secureContext ??= createSecureContext({ ...clientTls, ca: [] });
+    const pskCallback = () => offerOf(this.#clientId, this.#options.secret);
+    return { secureContext, ALPNProtocols: [clientProtocol], pskCallback };
   }
 
   #wrap(socket: TLSSocket, address: string): ClientStream {

@@ -2,7 +2,8 @@
  * How clients and servers encrypt and authenticate: TLS 1.3 with a pre-shared key instead of
  * certificates, and a new Diffie-Hellman exchange for each connection (RFC 8446, psk_dhe_ke). In a
  * closed cluster the key is derived from the secret. In an open cluster it is known to everyone: it
- * encrypts, but keeps nobody out. docs/adr/0048 has the reasons.
+ * encrypts, but keeps nobody out. docs/adr/0048 has the reasons. A client that logs in may use
+ * the open key in a closed cluster too (docs/adr/0094).
  *
  * Invariant: a connection is used only after both sides have proved that they have the same key.
  */
@@ -24,6 +25,9 @@ export const clientTls = {
 /** The protocol inside TLS, for ALPN. */
 export const clientProtocol = 'quorate/1';
 
+/** The same protocol inside TLS with certificates, which etcd's clients use too. */
+export const certifiedProtocol = 'quorate-x509/1';
+
 /** The name of the key of an open cluster. Other keys have the id of their secret. */
 const openName = 'open';
 const openKey = derive(new Uint8Array(0));
@@ -41,14 +45,16 @@ export function offerOf(clientId: string, secret: NetworkSecret | null): Offer {
   return { identity: `${name}:${clientId}`, psk };
 }
 
-/** Reads the identity that a client sent. `key`: null if the server does not have it. */
+/** Reads the identity that a client sent. `key`: null if the server does not have it. The open key
+ * is returned also in a closed cluster. */
 export function readIdentity(
   identity: string,
   secret: NetworkSecret | null,
 ): { readonly clientId: string; readonly hasSecret: boolean; readonly key: Uint8Array | null } {
   const [name = '', clientId = ''] = identity.split(':');
   const hasSecret = name !== openName;
-  if (secret === null) return { clientId, hasSecret, key: hasSecret ? null : openKey };
+  if (secret === null || !hasSecret)
+    return { clientId, hasSecret, key: hasSecret ? null : openKey };
   const known = secret.understood[secret.ids.indexOf(name)];
   return { clientId, hasSecret, key: known === undefined ? null : derive(known) };
 }

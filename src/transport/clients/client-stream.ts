@@ -9,7 +9,7 @@ import type { Uint8ArrayList } from 'uint8arraylist';
 import { frameBytesMax } from '../../base/limits.js';
 import { isOnThisHost, plainHost } from '../addresses/socket-path.js';
 import { dialFault } from '../api/dial-fault.js';
-import type { ClientStream } from '../api/transport.js';
+import type { ClientProof, ClientStream } from '../api/transport.js';
 import { clientSpeakMillis, tickMillis } from '../api/transport-options.js';
 import { FrameReader, frameKind } from '../streams/framing.js';
 import { Liveness } from '../streams/liveness.js';
@@ -42,6 +42,7 @@ export class SocketClientStream implements ClientStream {
   readonly clientId: string;
   readonly remoteAddress: string;
   readonly isOnThisHost: boolean;
+  proof: ClientProof | undefined;
   clientsMax: number | null = null;
   readonly #init: ClientStreamInit;
   readonly #socket: TLSSocket;

@@ -6,7 +6,7 @@ import type { TLSSocket } from 'node:tls';
 import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/usage.js';
 import { remoteAddressOf } from '../addresses/socket-path.js';
-import type { ClientStream } from '../api/transport.js';
+import type { ClientProof, ClientStream } from '../api/transport.js';
 import type { CompleteOptions } from '../api/transport-options.js';
 import { QueueUsage } from '../streams/send-queues.js';
 import type { TurnFlusher } from '../streams/stream-writer.js';
@@ -38,7 +38,7 @@ export class ClientStreams {
   }
 
   /** A client has completed its handshake. */
-  accept(socket: TLSSocket, clientId: string): void {
+  accept(socket: TLSSocket, clientId: string, proof: ClientProof): void {
     const { options, flusher, log, accepts } = this.#deps;
     const take = accepts();
     const { clientStreamsMax, operatorStreamsMax } = options;
@@ -60,6 +60,7 @@ export class ClientStreams {
         this.#queues.gone(over.writer);
       },
     });
+    client.proof = proof;
     if (this.#streams.size >= clientStreamsMax) client.clientsMax = clientStreamsMax;
     this.#streams.add(client);
     take(client);

@@ -10,6 +10,7 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, TLSSocket } from 'node:tls';
 import { isOnThisHost, plainHost } from '../addresses/socket-path.js';
+import { certifiedProtocol } from './client-encryption.js';
 
 /** Longest common name that can be a user. RFC 5280 allows 64 characters. */
 const nameCharsMax = 256;
@@ -39,7 +40,7 @@ export interface HttpClient {
 export type HttpHandler = (socket: Socket, client: HttpClient) => void;
 
 /** What protects a server. */
-interface Protection {
+export interface Protection {
   readonly certificates: Certificates | null;
   readonly hasSecret: boolean;
   /** Whether authentication is on. */
@@ -78,7 +79,7 @@ export function createTlsServer(certificates: Certificates, handshakeTimeout: nu
     requestCert: certificates.ca !== undefined,
     rejectUnauthorized: true,
     // gRPC offers only h2. curl and browsers offer both, and JSON is served by HTTP/1.1.
-    ALPNProtocols: ['http/1.1', 'h2'],
+    ALPNProtocols: ['http/1.1', 'h2', certifiedProtocol],
   });
   let used = certificates;
   // Before Node's own listener, which begins the handshake.

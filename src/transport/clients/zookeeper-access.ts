@@ -1,6 +1,6 @@
 /**
  * Decides who may use ZooKeeper's protocol, and what a connection proves about its client. These
- * clients have neither the secret of the cluster nor one of its users.
+ * clients do not have the secret of the cluster, and get a session before they can log in.
  *
  * Invariant: unless the operator has opened the protocol, a client needs a certificate if there are
  * trusted authorities. Otherwise a client on another machine is served only by a server without a
@@ -17,6 +17,8 @@ interface Client {
   readonly remoteAddress: string;
   readonly isOnThisHost: boolean;
   readonly usesTls: boolean;
+  readonly host: string;
+  readonly certifiedName: string | undefined;
   readonly identities: readonly { readonly scheme: string; readonly id: string }[];
 }
 
@@ -28,7 +30,7 @@ export interface ZooKeeperService {
 }
 
 /** Describes a client. Its TLS handshake, if any, has succeeded. */
-export function zooKeeperClientOf(socket: Socket): Client {
+export function zooKeeperClientOf(socket: Socket, certifiedName: string | undefined): Client {
   const host = plainHost(socket.remoteAddress ?? '');
   const usesTls = socket instanceof TLSSocket;
   const subject = usesTls && socket.authorized && socket.getPeerX509Certificate()?.subject;
@@ -37,6 +39,8 @@ export function zooKeeperClientOf(socket: Socket): Client {
     remoteAddress: remoteAddressOf(socket),
     isOnThisHost: isOnThisHost(socket, host),
     usesTls,
+    host,
+    certifiedName,
     identities: [{ scheme: 'ip', id: host }, ...certified],
   };
 }

@@ -169,9 +169,9 @@ class LibP2pTransport implements MeasuredTransport {
       secret: options.secret,
       socketsMax: options.socketsMax,
       handshakeMillisMax: options.handshakeMillisMax,
-      accepted: (socket, clientId) => {
+      accepted: (socket, clientId, proof) => {
         this.#reachedBy(socket);
-        this.#clients.accept(socket, clientId);
+        this.#clients.accept(socket, clientId, proof);
       },
       unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
       http: deps.http,

@@ -11,6 +11,7 @@ import {
   frameBytesMax,
   groupsMax,
   keyBytesMax,
+  loginBytesMax,
   recordKeyBytesMax,
   streamsListedMax,
 } from '../../base/limits.js';
@@ -57,6 +58,7 @@ import type {
   Consistency,
   FollowOrigin,
   LeaseStatus,
+  Login,
   NamedRecord,
   NamedStream,
   PrefixPosition,
@@ -146,6 +148,21 @@ const question: Format<RangeOp | TxnOp> = {
   },
 };
 
+const secret = text(loginBytesMax, 'a name, a password or a token');
+
+/** A flag, then a name and a password (0) or a token (1). */
+const login: Format<Login> = {
+  write: (writer, value) => {
+    flag.write(writer, 'token' in value);
+    const parts = 'token' in value ? [value.token] : [value.user, value.password];
+    for (const part of parts) secret.write(writer, part);
+  },
+  read: (reader) => {
+    if (flag.read(reader)) return { token: secret.read(reader) };
+    return { user: secret.read(reader), password: secret.read(reader) };
+  },
+};
+
 const origin = record<FollowOrigin>({ sharedIndex: u64, index: u64, term: u64, timeMillis: u64 });
 const place = record({ entriesAfter: u64, fileOffset: u64 });
 
@@ -169,6 +186,7 @@ const request = union<ClientRequest, 'type'>(
     awaitGroup: { code: 31, body: record({ ...id, stream, group: stream }) },
     groups: { code: 32, body: record({ ...id, stream, consistency }) },
     auth: { code: 50, body: record({ ...id, consistency }) },
+    login: { code: 51, body: record({ ...noId, login }) },
     credit: { code: 4, body: record({ ...id, amount: u64 }) },
     cancel: { code: 5, body: record(id) },
     status: { code: 8, body: record(id) },

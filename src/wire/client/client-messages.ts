@@ -318,6 +318,11 @@ export type OperatorReply =
   | { readonly type: 'policy'; readonly policy: PolicyReport }
   | { readonly type: 'done'; readonly message: string };
 
+/** What a client proves its user with. */
+export type Login =
+  | { readonly user: string; readonly password: string }
+  | { readonly token: string };
+
 /** The requests of a client. `id` is its own number, unique among the stream's open requests. */
 export type ClientRequest =
   /** `command`: the bytes of a machine command (wire/log/command-codec). */
@@ -371,6 +376,8 @@ export type ClientRequest =
     }
   /** Waits until a group has a record for a consumer. There is one reply: `deliverable`. */
   | ({ readonly type: 'awaitGroup'; readonly id: number } & GroupName)
+  /** Only as the first request, and without a reply. If it is wrong, all requests are refused. */
+  | { readonly type: 'login'; readonly id: 0; readonly login: Login }
   /** All users and roles. */
   | { readonly type: 'auth'; readonly id: number; readonly consistency: Consistency }
   /** The consumer groups of a stream. */

@@ -1,0 +1,64 @@
+/**
+ * The user of a command. Invariant: a password or a token is never an argument, where other users
+ * of the machine could see it.
+ */
+
+import { readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import type { ConnectOptions } from '../../client/options.js';
+import { defined } from './arguments.js';
+import { UsageError } from './faults.js';
+
+/** The options for a login, as the parser gives them. */
+export interface LoginFlags {
+  readonly user?: string;
+  readonly tlsCa?: string;
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
+}
+
+/** Passwords that were typed, by user. A shell asks only once. */
+const typed = new Map<string, string>();
+
+/** The options of `connect` for these flags and the environment. @throws UsageError */
+export async function loginOf(
+  flags: LoginFlags,
+): Promise<Pick<ConnectOptions, 'user' | 'password' | 'token' | 'tls'>> {
+  const tls = defined({
+    ca: read('tls-ca', flags.tlsCa ?? variable('TLS_CA')),
+    cert: read('tls-cert', flags.tlsCert ?? variable('TLS_CERT')),
+    key: read('tls-key', flags.tlsKey ?? variable('TLS_KEY')),
+  });
+  const certified = Object.keys(tls).length > 0 && { tls };
+  const user = flags.user ?? variable('USER');
+  if (user === undefined) return { ...certified, token: variable('TOKEN') };
+  const password = variable('PASSWORD') ?? typed.get(user) ?? (await askPassword(user));
+  return { ...certified, user, password };
+}
+
+function variable(name: string): string | undefined {
+  return process.env[`QUORATE_${name}`] || undefined;
+}
+
+function read(flag: string, file: string | undefined): string | undefined {
+  try {
+    return file === undefined ? undefined : readFileSync(file, 'utf8');
+  } catch (error) {
+    throw new UsageError(`--${flag}: ${(error as Error).message}`);
+  }
+}
+
+async function askPassword(user: string): Promise<string> {
+  if (!process.stdin.isTTY) throw new UsageError('--user needs a terminal, or QUORATE_PASSWORD');
+  // Without an output, what is typed is not shown.
+  const terminal = createInterface({ input: process.stdin, terminal: true });
+  process.stderr.write(`password of ${user}: `);
+  const password = await new Promise<string | null>((resolve) => {
+    terminal.once('line', resolve).once('close', () => resolve(null));
+  });
+  terminal.close();
+  process.stderr.write('\n');
+  if (password === null) throw new UsageError('no password was given');
+  typed.set(user, password);
+  return password;
+}

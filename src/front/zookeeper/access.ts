@@ -1,0 +1,81 @@
+/**
+ * The user of one connection, while authentication is on. It is the name in the client's
+ * certificate, or the last name that the client has proved by `digest` or SASL. A request needs the
+ * permission of that user, and that of the ACL. The machine checks writes. Source: docs/adr/0094.
+ *
+ * Invariant: a digest is accepted for ACLs with any password, but proves a user only with the
+ * password of that user.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import { decodeUtf8 } from '../../base/utf8.js';
+import { anonymous, type Caller, named, toRead } from '../../machine/commands/auth-commands.js';
+import { configPath } from '../../machine/znodes/znode-path.js';
+import { type Gate, Pass } from '../base/gate.js';
+import type { Proof } from './requests.js';
+import type { ZooKeeperClient } from './zookeeper-ports.js';
+
+/** See the head of the file. */
+export class ZooKeeperAccess {
+  readonly #gate: Gate;
+  readonly #pass: Pass;
+
+  constructor(gate: Gate, client: ZooKeeperClient) {
+    this.#gate = gate;
+    this.#pass = new Pass(gate, 'zookeeper', { client, token: undefined });
+  }
+
+  /** For the session in the log; undefined: the client has proved no name. */
+  get caller(): Caller | undefined {
+    const { caller } = this.#pass;
+    return caller === anonymous ? undefined : caller;
+  }
+
+  /** Whether this server may know too little to decide: it has not heard from a leader yet. */
+  get isUnsure(): boolean {
+    return this.#gate.hasUsers && !this.#gate.local.hasCaughtUp;
+  }
+
+  /** Whether the user may read a node, or get its events. Any user may see the members. */
+  mayRead(path: string): boolean {
+    if (!this.#gate.hasUsers) return true;
+    const need = path === configPath ? [] : [toRead(named('znodes', path))];
+    return this.#pass.denial(() => need) === null;
+  }
+
+  /** Whether the client has proved a name, or needs none. */
+  get isLoggedIn(): boolean {
+    return this.#pass.denial(() => []) === null;
+  }
+
+  /** See `Gate.decide`. The permission for a node is checked when the request has its turn. */
+  decide(operation: string): ErrorInfo | null {
+    return this.#gate.decide(this.#pass, operation, null);
+  }
+
+  /** See `Pass.claim`. */
+  claim(name: string, isRight: boolean): boolean {
+    return this.#pass.claim(name, isRight);
+  }
+
+  /**
+   * Checks whether a digest has the password of a user.
+   * @param done gets an error if the password could not be checked now; else null
+   * @returns false: there is nothing to check, and `done` is not called
+   */
+  logIn(proof: Proof, done: (error: ErrorInfo | null) => void): boolean {
+    const gate = this.#gate;
+    if (!gate.hasUsers || proof.kind !== 'auth' || proof.scheme !== 'digest') return false;
+    const [, name, password = ''] =
+      /^([^:]*):(.*)$/s.exec(decodeUtf8(proof.bytes ?? new Uint8Array(0)) ?? '') ?? [];
+    if (name === undefined) return false;
+    gate.local.catchUpIfLed(() => {
+      // Other names are only for ACLs, and must not count as failed logins.
+      if (!gate.replica.auth?.state.users.get(name)?.hash) return done(null);
+      this.#pass.logIn(name, password, (error) => {
+        done(error?.code === 'UNAUTHENTICATED' ? null : error);
+      });
+    });
+    return true;
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * Logins by the native protocol and by ZooKeeper's, and certificates on all interfaces. What is
+ * open when a permission ends must end too.
+ */
+
+import { once } from 'node:events';
+import { get } from 'node:https';
+import { connect as connectTls } from 'node:tls';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
+import type { ConnectOptions } from '../../src/client/options.js';
+import { type Names, rangeOfNames } from '../../src/machine/commands/permission-names.js';
+import { Authority } from '../../src/server/auth/authority.js';
+import { parseSecret } from '../../src/transport/gate/network-secret.js';
+import { hostOf, portOf } from '../../src/wire/bytes/addresses.js';
+import { failureText, GrpcClient } from '../front/grpc-client.js';
+import { text } from '../machine/fixtures.js';
+import { digestOf } from '../zookeeper/random-requests.js';
+import { askWord, ZkClient } from '../zookeeper/zk-client.js';
+import { callHttp, nativeStream } from './callers.js';
+import { password, type Stage, secret, tokenKey, withStage } from './stage.js';
+
+const may = (on: Names['on'], name: string) =>
+  ({ access: 'readWrite', ...rangeOfNames({ on, name: text(name), isPrefix: true }) }) as const;
+
+const revoke = (stage: Stage, on: Names['on'], name: string) =>
+  stage.change({ kind: 'revokePermission', role: 'ann', range: may(on, name) });
+
+const outcome = (call: Promise<unknown>) =>
+  call.then(
+    () => 'ok',
+    (error) => error.code,
+  );
+
+const library = ({ address }: Stage, options: ConnectOptions) =>
+  connect({ targets: [address], timeoutMillis: 60_000, ...options });
+
+test('the library logs in without the secret, and with it is only its user', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [
+      may('keys', 'a'),
+      may('locks', 'l'),
+      may('streams', 's'),
+      may('groups', 'g'),
+    ]);
+    const ann = { user: 'ann', password };
+    for (const login of [ann, { token: await stage.token('ann') }, { ...ann, secret }]) {
+      await using client = await library(stage, login);
+      const calls = [client.put('b', '1'), client.put('a', '1'), client.get('b'), client.get('a')];
+      assert.is(
+        `${await Promise.all(calls.map(outcome))}`,
+        'PERMISSION_DENIED,ok,PERMISSION_DENIED,ok',
+      );
+      await (await client.lock('l')).release();
+      assert.not.match(await client.consoleLink(), 'token');
+    }
+    assert.is(await outcome(library(stage, { ...ann, password: 'x' })), 'UNAUTHENTICATED');
+    assert.is(await outcome(library(stage, { token: 'x' })), 'LOGIN_EXPIRED');
+    await using client = await library(stage, ann);
+    await client.put('a', '1');
+    await stage.renewPassword('ann');
+    assert.is(await outcome(client.put('a', '2')), 'ok', 'it logs in again, with a new session');
+    await stage.change({ kind: 'disable' });
+    assert.is(
+      await outcome(client.get('a', { timeoutMillis: 200 })),
+      'NO_LEADER',
+      'it has no secret',
+    );
+  }));
+
+test('a watch and a follow end with their permission, and the others go on', () =>
+  withStage({}, async (stage) => {
+    const { operator } = stage;
+    await stage.addUser('ann', [may('keys', 'a'), may('keys', 'b'), may('streams', 's')]);
+    await using client = await library(stage, { user: 'ann', password });
+    const write = () =>
+      Promise.all([
+        operator.put('a', ''),
+        operator.put('b', ''),
+        operator.append('', { stream: 's' }),
+      ]);
+    const readers = [
+      client.watch({ key: 'a', revision: 1 }),
+      client.watch({ key: 'b', revision: 1 }),
+      client.follow({ stream: 's', from: 1 }),
+    ];
+    const next = async () => `${await Promise.all(readers.map((one) => outcome(one.next())))}`;
+    await write();
+    assert.is(await next(), 'ok,ok,ok');
+    await Promise.all([revoke(stage, 'keys', 'a'), revoke(stage, 'streams', 's'), write()]);
+    assert.is(await next(), 'PERMISSION_DENIED,ok,PERMISSION_DENIED');
+  }));
+
+test('a user gets nothing from the session or the idempotency key of another', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('keys', 'a')]);
+    await using root = await nativeStream(stage.address, await stage.token('root'));
+    await using ann = await nativeStream(stage.address, await stage.token('ann'));
+    const [theirs, own] = [
+      await root.execute({ op: 'registerSession' }),
+      await ann.execute({ op: 'registerSession' }),
+    ];
+    const write = (opened: object, key: string) => {
+      const tag = {
+        session: (opened as { session: number }).session,
+        sequence: 1,
+        acknowledgedBelow: 1,
+      };
+      const put = { op: 'put', key: text(key), value: text(''), lease: 0, prevKv: false } as const;
+      return { op: 'writeOnce', tag, key: text('once'), ttlMillis: 60_000, write: put } as const;
+    };
+    const first = await root.execute(write(theirs, 'b'));
+    assert.match(JSON.stringify(await ann.execute(write(theirs, 'a'))), 'SESSION_EXPIRED');
+    assert.match(
+      JSON.stringify(await ann.execute({ ...write(own, 'b'), tag: null })),
+      'PERMISSION_DENIED',
+    );
+    assert.not.equal(await ann.execute(write(own, 'a')), first);
+    ann.post({ type: 'login', id: 0, login: { token: await stage.token('root') } });
+    await ann.closed;
+  }));
+
+test('a call that waits for a lock ends with its permission, and leaves the queue', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('locks', 'l')]);
+    await using _ = await stage.operator.lock('l');
+    const client = new GrpcClient(stage.address);
+    try {
+      client.metadata.set('authorization', await stage.token('ann'));
+      const { lease } = await client.call('GrantLease', { ttl_millis: 600_000 });
+      const changes = stage.operator.watch({ prefix: 'lock/', revision: 3 });
+      const waiting = client.call('Lock', { name: 'l', lease }).catch(failureText);
+      await changes.next();
+      await revoke(stage, 'locks', 'l');
+      assert.match(await waiting, /^PERMISSION_DENIED/);
+      assert.is((await changes.next()).value?.events[0]?.type, 'delete');
+    } finally {
+      client.close();
+    }
+  }));
+
+test('a digest is a user only with its password, and ACLs still apply', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('znodes', '/a'), may('znodes', '/b')]);
+    const root = await stage.zooKeeper(`root:${password}`);
+    const acl = [{ perms: 31, scheme: 'digest', id: digestOf('ann:wrong') }];
+    assert.is((await root.call({ op: 'create', path: '/a', acl })).error, 0);
+    const errors = async (...digests: string[]) => {
+      const client = await stage.zooKeeper(...digests);
+      const calls = [
+        client.call({ op: 'getData', path: '/a' }),
+        client.call({ op: 'setData', path: '/a' }),
+      ];
+      return `${(await Promise.all(calls)).map(({ error }) => error)}`;
+    };
+    for (const digest of ['ann:wrong', `ann:${password}`, `root:${password}`]) {
+      assert.is(await errors(digest), '-102,-102', digest);
+    }
+    assert.is(await errors(`ann:${password}`, 'ann:wrong', 'other:x'), '0,0');
+    const ann = await stage.zooKeeper(`ann:${password}`);
+    await ann.call({ op: 'addWatch', path: '/b', type: 1 });
+    await root.call({ op: 'create', path: '/b' });
+    await revoke(stage, 'znodes', '/b');
+    await root.call({ op: 'delete', path: '/b' });
+    await ann.call({ op: 'sync' });
+    assert.equal(ann.events, ['created /b']);
+    assert.match(await askWord(stage.address, 'srvr'), 'Mode:');
+    for (const word of ['mntr', 'dump']) assert.match(await askWord(stage.address, word), 'log in');
+    await stage.change({ kind: 'disable' });
+    const early = await stage.zooKeeper(`ann:${password}`);
+    await early.call({ op: 'sync' });
+    await stage.change({ kind: 'enable', tokenKey });
+    assert.is((await early.call({ op: 'sync' })).error, -4, 'it connects again, to log in');
+  }));
+
+test('wrong passwords count together on all interfaces', () =>
+  withStage({}, async (stage) => {
+    const metrics = `http://${stage.address}/metrics`;
+    const basic = (given: string) => `Basic ${btoa(`root:${given}`)}`;
+    assert.ok(await callHttp(metrics, basic(password)));
+    // Attempts are allowed again as time passes, so each interface goes on until it is refused.
+    const guesses: readonly (() => Promise<boolean>)[] = [
+      async () => (await (await stage.zooKeeper('root:x')).call({ op: 'sync' })).error === -4,
+      async () => (await fetch(metrics, { headers: { authorization: basic('x') } })).status === 429,
+      () =>
+        library(stage, { user: 'root', password: 'x', timeoutMillis: 300 }).then(
+          () => false,
+          ({ message }) => /too many wrong/.test(message),
+        ),
+    ];
+    for (const isRefused of guesses) {
+      for (let count = 0; !(await isRefused()); count++) assert.ok(count < 100, `${isRefused}`);
+    }
+  }));
+
+test('a certificate is the same user on every interface, until it expires', () =>
+  withStage({ tls: true }, async (stage) => {
+    await stage.addUser('ann', [may('keys', 'a'), may('znodes', '/a'), may('actions', 'metrics')]);
+    const authority = new Authority(parseSecret(secret).spoken);
+    const [host, port] = [hostOf(stage.address), portOf(stage.address)];
+    const allowed = async (name: string, millis: number): Promise<string> => {
+      const times = { fromMillis: Date.now(), untilMillis: Date.now() + millis };
+      const tls = {
+        ...authority.issue({ name, hosts: null, ...times }),
+        ca: authority.certificate(),
+      };
+      const page = async (path: string) => {
+        const [response] = await once(get({ host, port, path, ...tls, agent: false }), 'response');
+        return response.resume().statusCode === 200;
+      };
+      const native = async () => {
+        await using client = await library(stage, {
+          tls,
+          timeoutMillis: millis > 0 ? 60_000 : 300,
+        });
+        return (await client.put('a', '1')).revision > 0;
+      };
+      const zooKeeper = async () => {
+        const client = await ZkClient.connect(connectTls({ host, port, ...tls }));
+        const { error } = await client.call({ op: 'create', path: '/a', flags: 2 });
+        client.close();
+        return error === 0;
+      };
+      const calls = [native(), zooKeeper(), page('/metrics'), page('/commands/mntr')];
+      return `${await Promise.all(calls.map((call) => call.catch(() => false)))}`;
+    };
+    assert.is(await allowed('ann', 3_600_000), 'true,true,true,true');
+    assert.is(await allowed('bob', 3_600_000), 'false,false,false,false');
+    assert.is(await allowed('ann', -60_000), 'false,false,false,false');
+    const plain = library(stage, { user: 'root', password, timeoutMillis: 300 });
+    assert.is(await outcome(plain), 'NO_LEADER', 'a password does not replace the certificate');
+  }));
+
+test.run();
