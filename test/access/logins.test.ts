@@ -58,7 +58,10 @@ test('the library logs in without the secret, and with it is only its user', () 
     assert.is(await outcome(library(stage, { ...ann, password: 'x' })), 'UNAUTHENTICATED');
     assert.is(await outcome(library(stage, { token: 'x' })), 'LOGIN_EXPIRED');
     await using client = await library(stage, ann);
-    await client.put('a', '1');
+    const leases = [await client.lease(), await client.lease()].map(({ id }) => id);
+    await stage.operator.put('b', '1', { lease: leases[0] as number });
+    const ttls = await client.renewLeases(leases);
+    assert.equal(ttls.map(Boolean), [false, true], 'it loses only the lease with a key of another');
     await stage.renewPassword('ann');
     assert.is(await outcome(client.put('a', '2')), 'ok', 'it logs in again, with a new session');
     await stage.change({ kind: 'disable' });

@@ -75,7 +75,7 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-identities-outlast-connection',
     file: znodes,
-    from: 'this.#identify(session, request.identities);',
+    from: 'this.#identify(session, request.identities, request.caller);',
     to: 'this.#identify(session, [...session.identities, ...request.identities]);',
     killer: machine('identities end with their connection'),
     why: "a session's password gives all permissions of its former connections",

@@ -130,6 +130,9 @@ async function enable(run: Run): Promise<void> {
   }
   await change(run, { kind: 'grantRole', user: 'root', role: 'root' });
   await change(run, { kind: 'enable', tokenKey: newTokenKey() });
+  const { secret, tls } = await credentialsOf(run.flags);
+  if (secret !== undefined || tls !== undefined) return;
+  process.stderr.write('without a secret, anyone can join the cluster: see quorate secret new\n');
 }
 
 async function listUsers(run: Run): Promise<void> {

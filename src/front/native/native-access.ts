@@ -8,6 +8,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import {
   type AuthState,
   action,
@@ -91,6 +92,7 @@ export class NativeAccess {
   readonly #gate: Gate;
   readonly #client: Credentials['client'];
   #pass: Pass;
+  #isLoggingIn = false;
   /** Why the login has failed; null: it has not. */
   #failure: ErrorInfo | null = null;
   /** Whether a request or the login has passed because authentication was off. */
@@ -108,6 +110,12 @@ export class NativeAccess {
     return this.#pass.isRoot;
   }
 
+  /** Whether it has neither the secret nor a valid login, and is not waiting for one. */
+  get isStranger(): boolean {
+    if (!this.#client.needsLogin || this.#isLoggingIn) return false;
+    return this.#pass.denial(toLogIn) !== null;
+  }
+
   /** From now on the client has only the permissions of this login.
    * @param done gets an error that another attempt may not have; else null */
   logIn(login: Login, done: (error: ErrorInfo | null) => void): void {
@@ -115,7 +123,9 @@ export class NativeAccess {
     const token = 'token' in login ? login.token : undefined;
     const pass = new Pass(this.#gate, 'native', { client, token });
     this.#pass = pass;
+    this.#isLoggingIn = true;
     const checked = (error: ErrorInfo | null): void => {
+      this.#isLoggingIn = false;
       if (error?.code === 'UNAUTHENTICATED') this.#failure = error;
       // This reads a token while it is fresh.
       else if (pass.denial(toLogIn) === null) this.#passed();
@@ -134,7 +144,9 @@ export class NativeAccess {
     if (this.#failure !== null) return false;
     const isAboutServers = command === null && rules[request.type as keyof Rules] === toLogIn;
     if (!isAboutServers && !this.#gate.local.hasCaughtUp) return false;
-    if (changes.has(request.type) || (command !== null && !this.#owns(command))) return false;
+    const isNew = (sessionOf(command) ?? 0) > this.#gate.replica.appliedIndex;
+    if (isNew || changes.has(request.type)) return false;
+    if (command?.op === 'renewLeases' && !command.leases.every(this.#mayRenew)) return false;
     return this.denial(request, command) === null;
   }
 
@@ -146,7 +158,7 @@ export class NativeAccess {
     const isPublic = request.type === 'status' || request.type === 'consoleLink';
     if (isPublic && !this.#client.needsLogin) return null;
     const rule = rules[request.type as keyof Rules] as (request: Checked) => Need;
-    const denial = this.#pass.denial(() => (command ? needHere(command) : rule(request)));
+    const denial = this.#pass.denial(() => (command ? this.#needOf(command) : rule(request)));
     if (denial === null) this.#passed();
     return denial;
   }
@@ -174,6 +186,11 @@ export class NativeAccess {
     if (this.#isFree()) return replica.execute(bytes, answer);
     if ('tag' in command && command.tag === null) {
       return this.#gate.sessionOf(caller).execute(command, answer);
+    }
+    if (command.op === 'renewLeases') {
+      // No lease has the id 0. The client loses only those that it may not renew.
+      const leases = command.leases.map((lease) => (this.#mayRenew(lease) ? lease : 0));
+      return replica.execute(encodeCommand({ ...command, leases }), answer);
     }
     if (this.#owns(command)) return replica.execute(bytes, answer);
     // As the machine says it, so the client moves its writes to a new session.
@@ -209,20 +226,30 @@ export class NativeAccess {
     if (!this.#isFree() && state !== undefined) this.#admittedBy.add(state);
   }
 
+  /** What a command needs at the server. A command of a session may be a repeat of one that was
+   * applied, so only the machine can refuse it. */
+  #needOf(command: Command): Need {
+    if (command.op === 'renewLeases') {
+      return command.leases.some(this.#mayRenew) ? [] : command.leases.map(toUseLease);
+    }
+    return command.op === 'registerSession' || sessionOf(command) !== null ? [] : needOf(command);
+  }
+
+  readonly #mayRenew = (lease: LeaseId): boolean =>
+    this.#pass.denial(() => [toUseLease(lease)]) === null;
+
   /** The numbers of sessions are easy to guess. */
   #owns(command: Command): boolean {
-    const tag = command.op === 'closeSession' ? command : 'tag' in command ? command.tag : null;
-    if (tag === null) return true;
-    const owner = this.#gate.replica.state?.callerOf(tag.session);
+    const session = sessionOf(command);
+    if (session === null) return true;
+    const owner = this.#gate.replica.state?.callerOf(session);
     const { name, passwordIndex } = this.#pass.caller;
     return owner?.name === name && owner.passwordIndex === passwordIndex;
   }
 }
 
-/** What a command needs at the server. A command of a session may be a repeat of one that was
- * applied, so only the machine can refuse it. */
-function needHere(command: Command): Need {
-  if (command.op === 'renewLeases') return command.leases.map(toUseLease);
-  if (command.op === 'registerSession' || command.op === 'closeSession') return [];
-  return 'tag' in command && command.tag !== null ? [] : needOf(command);
+/** The session that a command uses or closes. Its number is that of the entry that opened it. */
+function sessionOf(command: Command | null): number | null {
+  if (command?.op === 'closeSession') return command.session;
+  return command !== null && 'tag' in command ? (command.tag?.session ?? null) : null;
 }

@@ -10,6 +10,7 @@
 
 import { type ErrorInfo, errorTable } from '../../base/errors.js';
 import type { RequestMeter } from '../../base/meters.js';
+import { Queue } from '../../base/queue.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
 import type { ClientWatches, Outcome, ReplicaApi, WatchListener } from '../../replica/api.js';
@@ -56,6 +57,9 @@ const forOperators: ReadonlySet<ClientRequest['type']> = new Set<ClientRequest['
 
 /** How long an operator's stream beyond the limit may be without a request, milliseconds. */
 const operatorMillisMax = 5000;
+
+/** How long a client without the secret may keep a stream without a login, milliseconds. */
+const strangerMillisMax = 10_000;
 
 /** Memory that a held request takes besides its payload, bytes. */
 const heldFrameBytes = 128;
@@ -108,7 +112,7 @@ export class NativeConnection {
   /** Reads that wait for others to finish, in order. */
   #reads: ReadRequest[] = [];
   /** Frames that arrived while blocked or waiting. */
-  #held: Uint8Array[] = [];
+  readonly #held = new Queue<Uint8Array>();
   #heldBytes = 0;
   /** Replies to `status` in this turn. */
   #statuses = 0;
@@ -175,9 +179,12 @@ export class NativeConnection {
     if (this.#deps.access.hasLostAccess()) this.#close('its permissions have changed');
   }
 
-  /** Closes a stream beyond the limit of clients that no operator uses. @param ageMillis how long
-   * it has been open */
+  /** Closes a stream beyond the limit of clients that no operator uses, or one of a stranger.
+   * @param ageMillis how long it has been open */
   freeSpace(ageMillis: number): void {
+    if (ageMillis > strangerMillisMax && this.#deps.access.isStranger) {
+      return this.#close('the client has not logged in');
+    }
     if (this.#stream.clientsMax == null) return;
     const isIdle = this.#inflight === 0 && ageMillis > operatorMillisMax;
     if (!this.#isOneTooMany && !isIdle) return;
@@ -498,10 +505,11 @@ export class NativeConnection {
   }
 
   #receiveHeld(): void {
-    const held = this.#held;
-    this.#held = [];
-    this.#heldBytes = 0;
-    this.#receive(held);
+    while (this.#held.length > 0 && !this.#blocked && !this.#isWaiting) {
+      const frame = this.#held.shift() as Uint8Array;
+      this.#heldBytes -= frame.length + heldFrameBytes;
+      this.#begin(frame);
+    }
   }
 
   /** Sends what is queued, if possible, and closes the stream. */
@@ -517,7 +525,7 @@ export class NativeConnection {
     this.#follows.stop();
     this.#watches.stop();
     this.#out = [];
-    this.#held = [];
+    this.#held.drain();
     this.#reads = [];
     this.#ended(reason);
   }

@@ -76,7 +76,10 @@ export class Authentication {
     const fields = fieldsOf(decodeUtf8(token) ?? byteText(token));
     const user = fields.get('username') ?? '';
     const password = saslUsers.get(user);
-    if (password === undefined || (fields.get('authzid') ?? user) !== user) return failed;
+    if (password === undefined || (fields.get('authzid') ?? user) !== user) {
+      this.#access.claim('', false);
+      return failed;
+    }
     const responseTo = (method: string): string => {
       return this.#response(fields, { nonce, password, method });
     };
