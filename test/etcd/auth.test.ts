@@ -161,7 +161,7 @@ test('a server that joins later accepts the same token, and enforces changes at 
     }),
   ));
 
-test('without a secret or a login, the library only gets the status, and the log warns', async () => {
+test('without a login, the library only gets the status, and the log warns', async () => {
   const warnings: string[] = [];
   const log = { ...silentLog, warn: (_: object, line: string) => warnings.push(line) };
   await withServer({ log }, async (root, address) => {

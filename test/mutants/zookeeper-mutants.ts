@@ -150,7 +150,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-events-without-acl',
     file: 'src/front/zookeeper/watches.ts',
-    from: 'if (allows(acl.entries, permission.read, watcher.identities)) ',
+    from: 'isInAcl && ',
     to: '',
     killer: front('that it may not read'),
     why: 'a recursive watch shows the names of protected nodes (CVE-2024-23944)',

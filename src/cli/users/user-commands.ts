@@ -14,7 +14,13 @@ import {
 } from '../../machine/commands/permission-names.js';
 import { BcryptThread, bcryptCostDefault } from '../../server/auth/bcrypt-thread.js';
 import { newTokenKey } from '../../server/auth/node-logins.js';
-import { type CommandContext, type GlobalOptions, print, printJson } from '../base/context.js';
+import {
+  type CommandContext,
+  credentialsOf,
+  type GlobalOptions,
+  print,
+  printJson,
+} from '../base/context.js';
 import { CommandError, UsageError } from '../base/faults.js';
 import { fileBytes } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
