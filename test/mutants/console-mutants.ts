@@ -36,7 +36,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'console-link-without-secret',
     file: front,
-    from: 'const token = hasSecret ?',
+    from: 'const token = hasSecret && hasToken ?',
     to: 'const token = true ?',
     killer: access('only root gets in'),
     why: 'anyone gets a session that needs no login',

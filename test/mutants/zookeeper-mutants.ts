@@ -174,8 +174,8 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-sasl-any-password',
     file: authentication,
-    from: "fields.get('response') !== responseTo('AUTHENTICATE')",
-    to: "!fields.has('response')",
+    from: "fields.get('response') === responseTo('AUTHENTICATE')",
+    to: "fields.has('response')",
     killer: front('SASL accepts only'),
     why: 'anyone can be any user of SASL',
   },
