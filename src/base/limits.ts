@@ -93,3 +93,6 @@ export const revisionSkippedMax = 2 ** 52;
 
 /** Longest name, password and token in a login, UTF-8 bytes. A token contains a name as JSON. */
 export const loginBytesMax = 16 * 1024;
+
+/** Longest password, UTF-8 bytes. bcrypt would ignore the rest. */
+export const passwordBytesMax = 72;

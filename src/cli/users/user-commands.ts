@@ -4,8 +4,8 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { passwordBytesMax } from '../../base/limits.js';
 import type { Client } from '../../client/client.js';
-import { passwordBytesMax } from '../../machine/commands/auth-commands.js';
 import {
   type Names,
   namesFault,

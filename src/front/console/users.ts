@@ -5,6 +5,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
+import { passwordBytesMax } from '../../base/limits.js';
 import {
   type AuthChange,
   authFaultMessages,
@@ -12,7 +13,6 @@ import {
   authReport,
   type NameRange,
   type Permission,
-  passwordBytesMax,
   permissionKeyBytesMax,
   spaces,
 } from '../../machine/commands/auth-commands.js';

@@ -2,6 +2,7 @@
  * etcd's Auth service. Invariant: no password enters the log, only its hash.
  */
 
+import { passwordBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import { type Call, type Method, type Service, unary } from '../../grpc/methods.js';
@@ -12,7 +13,6 @@ import {
   type AuthState,
   forKeys,
   isPasswordHash,
-  passwordBytesMax,
   root,
 } from '../../machine/commands/auth-commands.js';
 import type { LoginResult } from '../base/logins.js';

@@ -21,9 +21,6 @@ export const authNameBytesMax = 1024;
 /** Longest first key and end of a permission, bytes. Both must fit into one row of a snapshot. */
 export const permissionKeyBytesMax = 8192;
 
-/** Longest password, UTF-8 bytes. bcrypt would ignore the rest. */
-export const passwordBytesMax = 72;
-
 /** Whether a text is a password hash of bcrypt. */
 export function isPasswordHash(text: string): boolean {
   return /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/.test(text);
