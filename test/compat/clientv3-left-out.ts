@@ -15,7 +15,7 @@ export const leftOut: LeftOut = {
   "it needs etcd's experimental flags for checkpoints of leases": [
     'integration/TestV3LeaseCheckpoint',
   ],
-  'they need the metric etcd_server_client_requests_total': [
+  'they read the metric etcd_server_client_requests_total, which no dashboard of etcd uses': [
     'clientv3/TestKVPutWithRequireLeader',
     'clientv3/TestWatchWithRequireLeader',
   ],
@@ -41,10 +41,6 @@ export const leftOut: LeftOut = {
   'it expects the newest revision in the header of old events': [
     'integration/TestV3WatchProgressWaitsForSync',
   ],
-  'they expect leases in the order of their expiry': [
-    'integration/TestV3LeaseLeases',
-    'lease/TestLeaseLeases',
-  ],
   'they send requests of more than 4 MiB': [
     'clientv3/TestKVLargeRequests',
     'integration/TestV3LargeRequests',
@@ -52,9 +48,6 @@ export const leftOut: LeftOut = {
   'they expect that the write which exceeds the quota fails, and not the next one': [
     'clientv3/TestKVPutError',
     'integration/TestV3StorageQuotaAPI',
-  ],
-  'it waits 5 seconds for a promotion, and a member must be healthy that long before it': [
-    'clientv3/TestMemberPromote',
   ],
   'it gives the servers different quotas': ['integration/TestV3StorageQuotaApply'],
 };

@@ -4,13 +4,14 @@
  * The tests are unchanged. Only the file that starts their clusters is ours (`go/integration`).
  *
  * `TESTS=PATTERN` runs some tests, also those that are left out. `SERVER=etcd` runs them on etcd.
+ * `JOBS=2` runs fewer at once, for a busy machine.
  */
 
 import * as fs from 'node:fs';
-import { basename, join, resolve } from 'node:path';
-import { etcdProgram } from '../etcd/etcd-programs.js';
+import { basename, dirname, join, resolve } from 'node:path';
 import { leftOut } from './clientv3-left-out.js';
 import { etcdSource, go, goEnvironment } from './go-programs.js';
+import { ServerPool } from './server-pool.js';
 import type { Check, Stage } from './stage.js';
 import { chosen, type Ending, outputOf, runProgram } from './suite.js';
 
@@ -30,13 +31,11 @@ const packages = ['.', 'clientv3', ...inner.map((name) => `clientv3/${name}`)];
 const ofApi =
   /^(?:main|util|v3(?:election|lock)_grpc|v3_(?:alarm|auth|election|grpc|grpc_inflight|health|kv|lease|stm|watch))_test/;
 
-/** Three tests run at once, because they mostly wait. Their ports are below those of `freePort`. */
-const firstPorts = [7000, 8000, 9000];
+/** Tests that run at once. They mostly wait. */
+const jobs = Number(process.env['JOBS'] || 4);
 
-const serverCommand =
-  process.env['SERVER'] === 'etcd'
-    ? [etcdProgram('etcd')]
-    : [process.execPath, resolve('bin/quorate.js'), 'etcd'];
+/** Each has 300 ports. Up to ten stay below those of `freePort`. */
+const firstPorts = Array.from({ length: jobs }, (_, job) => 7000 + 300 * job);
 
 /** Compiles a program for each package. @returns the folder of each, by its name */
 async function compile(stage: Stage): Promise<ReadonlyMap<string, string>> {
@@ -67,18 +66,28 @@ async function compile(stage: Stage): Promise<ReadonlyMap<string, string>> {
 /** Runs one test program in the folder of its package. */
 type Run = (program: string, words: readonly string[], firstPort?: number) => Promise<Ending>;
 
-/** Runs each test in a process of its own, and prints the output of those that fail. */
+/** The names for each process. A test has its own, but the examples of a package share a cluster. */
+function batchesOf(names: readonly string[]): string[][] {
+  const batches = new Map<string, string[]>();
+  for (const name of names) {
+    const key = name.replace(/\/Example.*/, '');
+    batches.set(key, [...(batches.get(key) ?? []), name]);
+  }
+  return [...batches.values()];
+}
+
+/** Runs the tests, and prints the output of those that fail. */
 async function runAll(run: Run, names: readonly string[]) {
-  const [waiting, failed, skipped] = [[...names], [] as string[], [] as string[]];
+  const [waiting, failed, skipped] = [batchesOf(names), [] as string[], [] as string[]];
   const work = async (firstPort: number): Promise<void> => {
-    for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
-      const [program = '', test] = name.split('/');
-      const words = ['-test.v', '-test.timeout=3m', '-test.run', `^${test}$`];
-      const { isOk, output } = await run(program, words, firstPort);
-      if (/^--- SKIP/m.test(output)) skipped.push(name);
+    for (let batch = waiting.shift(); batch !== undefined; batch = waiting.shift()) {
+      const pattern = `^(${batch.map((name) => basename(name)).join('|')})$`;
+      const words = ['-test.v', '-test.timeout=3m', '-test.run', pattern];
+      const { isOk, output } = await run(dirname(batch[0] ?? ''), words, firstPort);
+      if (/^--- SKIP/m.test(output)) skipped.push(...batch);
       if (isOk) continue;
-      failed.push(name);
-      console.log(`── ${name}\n${output.split('\ngoroutine ')[0]?.slice(-3000)}`);
+      failed.push(...batch);
+      console.log(`── ${batch}\n${output.split('\ngoroutine ')[0]?.slice(-3000)}`);
     }
   };
   await Promise.all(firstPorts.map(work));
@@ -91,7 +100,8 @@ export const clientv3: Check = {
   serverNames: [],
   run: async (stage) => {
     const folders = await compile(stage);
-    const env = { SERVER_COMMAND: JSON.stringify(serverCommand), TMPDIR: stage.path('') };
+    const env = { SERVER_POOL: stage.path('pool'), TMPDIR: stage.path('') };
+    await using _pool = new ServerPool(env.SERVER_POOL, process.env['SERVER'] === 'etcd');
     const run: Run = (program, words, firstPort) =>
       runProgram([stage.path(`${program}.test`), ...words], {
         cwd: folders.get(program) ?? '',

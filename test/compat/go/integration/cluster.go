@@ -1,7 +1,7 @@
 // Replaces the file cluster.go of etcd's integration tests. That one runs etcd inside the test. This
 // one starts processes with etcd's flags, so the same tests run on Quorate and on etcd. The tests
-// dictate the names. SERVER_COMMAND is the command without flags, as a JSON list. FIRST_PORT is the
-// first of the ports that the test may use.
+// dictate the names. SERVER_POOL is the socket of server-pool.ts. FIRST_PORT is the first
+// of the ports that the test may use.
 
 package integration
 
@@ -161,9 +161,15 @@ func (c *ClusterV3) Terminate(t testutil.TB) {
 			client.Close()
 		}
 	}
+	var stops sync.WaitGroup
 	for _, m := range c.Members {
-		m.Terminate(t)
+		stops.Add(1)
+		go func(m *member) {
+			defer stops.Done()
+			m.release()
+		}(m)
 	}
+	stops.Wait()
 }
 
 func (c *ClusterV3) Client(i int) *clientv3.Client { return c.clients[i] }

@@ -1,8 +1,9 @@
-// A server of the cluster in cluster.go, as a process.
+// A server of the cluster in cluster.go, as a process of server-pool.ts.
 
 package integration
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,14 +11,12 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -46,7 +45,8 @@ type member struct {
 	peerAddress, clientAddress string
 	grpcURL                    string
 	bridge                     *bridge
-	process                    *os.Process
+	pool                       *net.UnixConn
+	pid                        int
 	ended                      chan struct{}
 
 	// Other servers connect to this, so that a test can cut them off.
@@ -145,18 +145,17 @@ func (m *member) Launch() error {
 }
 
 func (m *member) start() {
-	var words []string
-	must(json.Unmarshal([]byte(os.Getenv("SERVER_COMMAND")), &words))
-	command := exec.Command(words[0], append(words[1:], m.flags()...)...)
-	// The tests set ETCD_VERIFY, which is no flag.
-	command.Env = append(os.Environ(), "ETCD_VERIFY=")
-	command.Stderr = os.Stderr
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(command.Start())
+	pool, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: os.Getenv("SERVER_POOL")})
+	must(err)
+	must(json.NewEncoder(pool).Encode(m.flags()))
+	answer := bufio.NewReader(pool)
+	_, err = fmt.Fscanln(answer, &m.pid)
+	must(err)
 	ended := make(chan struct{})
-	m.process, m.ended = command.Process, ended
+	m.pool, m.ended = pool, ended
 	go func() {
-		command.Wait()
+		pass(os.Stderr, answer)
+		pool.Close()
 		close(ended)
 	}()
 	listener, err := net.Listen("tcp", m.PeerURLs[0].Host)
@@ -186,17 +185,22 @@ func (m *member) awaitStart() error {
 }
 
 // Stop kills the process.
-func (m *member) Stop(testutil.TB) {
-	if m.process == nil {
+func (m *member) Stop(testutil.TB) { m.end(func() { m.pool.CloseWrite() }) }
+
+// Stops the server after a test. Its process can then run another one.
+func (m *member) release() { m.end(func() { fmt.Fprintln(m.pool, "stop") }) }
+
+func (m *member) end(ask func()) {
+	if m.pool == nil {
 		return
 	}
 	m.peerListener.Close()
 	if m.bridge != nil {
 		m.bridge.Close()
 	}
-	m.process.Kill()
+	ask()
 	<-m.ended
-	m.process = nil
+	m.pool = nil
 }
 
 func (m *member) isRunning() bool {
@@ -204,7 +208,7 @@ func (m *member) isRunning() bool {
 	case <-m.ended:
 		return false
 	default:
-		return m.process != nil
+		return m.pool != nil
 	}
 }
 
@@ -359,10 +363,10 @@ func (m *member) acceptPeers(listener net.Listener) {
 func (m *member) forward(peer net.Conn) {
 	if own, err := net.Dial("tcp", m.peerAddress); err == nil {
 		go func() {
-			io.Copy(own, peer)
+			pass(own, peer)
 			own.Close()
 		}()
-		io.Copy(peer, own)
+		pass(peer, own)
 		own.Close()
 	}
 	peer.Close()
@@ -371,11 +375,12 @@ func (m *member) forward(peer net.Conn) {
 	delete(m.peers, peer)
 }
 
+// Between sockets, io.Copy uses pipes. The tests would see the goroutine that closes them as a leak.
+func pass(to io.Writer, from io.Reader) { io.Copy(struct{ io.Writer }{to}, struct{ io.Reader }{from}) }
+
 // Whether the process has the other end of this connection. Linux tells the inode of that socket.
 func (m *member) hasOpened(connection net.Conn) bool {
-	// The test may stop the member meanwhile.
-	process := m.process
-	if process == nil {
+	if !m.isRunning() {
 		return false
 	}
 	from, to := connection.RemoteAddr().(*net.TCPAddr), connection.LocalAddr().(*net.TCPAddr)
@@ -383,7 +388,7 @@ func (m *member) hasOpened(connection net.Conn) bool {
 	must(err)
 	pattern := fmt.Sprintf(`:%04X \w+:%04X(?: +\S+){6} +(\d+)`, from.Port, to.Port)
 	row := regexp.MustCompile(pattern).FindSubmatch(table)
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", process.Pid))
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", m.pid))
 	for _, file := range files {
 		if target, _ := os.Readlink(file); row != nil && target == "socket:["+string(row[1])+"]" {
 			return true

@@ -1,0 +1,22 @@
+/**
+ * A process of server-pool.ts. It runs one server after the other, with the settings that
+ * `quorate etcd` would give it. It is JavaScript and uses the build, so that it starts quickly.
+ */
+
+import { createServer } from '../../dist/program/index.js';
+import { translateEtcdFlags } from '../../dist/server/etcd-flags.js';
+
+const print = (fields, event) => console.error(event, JSON.stringify(fields));
+const log = { error: print, warn: print, info() {}, debug() {} };
+
+let starting;
+
+process.on('message', async (words) => {
+  if (words === 'stop') return (await starting).stop();
+  const { flags } = translateEtcdFlags({ words, environment: {}, hasSecret: false });
+  // A server without peers would first wait a second for a cluster that has lost it.
+  starting = createServer({ ...flags, leader: flags.peers === undefined, log });
+  await (await starting).ended;
+  process.send('ended');
+});
+process.on('disconnect', () => process.exit());
