@@ -8,6 +8,7 @@ import { taken } from './base/context.js';
 import { describeFault, type Ending, exitCodeOf, exitCodes } from './base/faults.js';
 import { runCommandLine } from './base/usage.js';
 import { buildProgram } from './program.js';
+import { etcdVersionText } from './server/etcd.js';
 import { originalArguments } from './text/argument-bytes.js';
 
 /** Commands that handle Ctrl-C themselves. */
@@ -35,7 +36,8 @@ async function run(words: readonly string[], ending: Ending): Promise<void> {
   if (words.length === 0) {
     program.outputHelp({ error: true });
     ending.code = exitCodes.usage;
-  } else if (!(await runCommandLine(program, words))) ending.code = exitCodes.usage;
+  } else if (/^etcd --?version$/.test(words.join(' '))) process.stdout.write(etcdVersionText());
+  else if (!(await runCommandLine(program, words))) ending.code = exitCodes.usage;
 }
 
 /** The name of the top-level command, whatever options precede it. */

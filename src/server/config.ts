@@ -83,6 +83,8 @@ export interface ServerConfig {
   /** Use certificates of the cluster's own authority, in place of these three files. It needs a
    * secret. @default false */
   readonly tls: boolean;
+  /** Without other certificates, use one that clients cannot verify. @default false */
+  readonly autoTls: boolean;
   /** The common name in a client's certificate is its user. @default true */
   readonly certUsers: boolean;
   /** Time after which a token that is not used expires. @default 300,000 */
@@ -264,6 +266,7 @@ const settings: readonly Setting[] = [
   { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'trustedCaFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'tls', fallback: false, read: yesOrNo },
+  { name: 'autoTls', fallback: false, read: yesOrNo },
   { name: 'certUsers', fallback: true, read: yesOrNo },
   { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
   { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },

@@ -50,7 +50,6 @@ const ownAuthority = 'use an authority that signs only the allowed clients';
 
 /** Settings that must not be ignored, and what to do instead. */
 const refused: Readonly<Record<string, string>> = {
-  'auto-tls': 'give cert-file and key-file',
   'client-crl-file': 'remove it, and replace the authority to revoke a certificate',
   'client-cert-allowed-hostname': ownAuthority,
   // Their names in the configuration file.
@@ -138,7 +137,11 @@ function clientFlags(
 ): RawConfig {
   const named = [...given.urls('listen-client-urls'), ...given.urls('listen-client-http-urls')];
   const listen = named.length > 0 ? named : [new URL('http://localhost:2379')];
-  const [hasCert, hasCa] = ['certFile', 'trustedCaFile'].map((name) => flags[name] !== undefined);
+  // As in etcd, it has no effect without a URL that needs it.
+  const isAuto = given.take('auto-tls') !== undefined;
+  const autoTls = (isAuto && listen.some(({ protocol }) => protocol === 'https:')) || undefined;
+  const hasCert = flags['certFile'] !== undefined || autoTls;
+  const hasCa = flags['trustedCaFile'] !== undefined;
   const namesAreUsers = given.take('client-cert-auth') !== undefined;
   if (namesAreUsers && !hasCa) throw wrong('client-cert-auth needs trusted-ca-file');
   for (const { protocol, origin, hostname } of listen) {
@@ -158,6 +161,7 @@ function clientFlags(
   );
   return {
     etcdListen: addressesOf(listen),
+    autoTls,
     certUsers: hasCa ? namesAreUsers : undefined,
     advertiseClientUrls: urlsOf(advertised),
     allowHost: names.join(',') || undefined,

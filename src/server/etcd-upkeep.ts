@@ -15,7 +15,7 @@ import type { ReplicaApi, StateView } from '../replica/api.js';
 import { portOf } from '../wire/bytes/addresses.js';
 import { encodeCommand } from '../wire/log/command-codec.js';
 import type { ServerConfig } from './config.js';
-import { hashText } from './http-settings.js';
+import { hashText, usesTls } from './http-settings.js';
 import { stateBounds } from './state-bounds.js';
 
 /** Time between two looks, milliseconds. */
@@ -33,6 +33,8 @@ export type UpkeepSettings = Pick<
   | 'advertiseClientUrls'
   | 'advertisePeerUrls'
   | 'etcdListen'
+  | 'tls'
+  | 'autoTls'
   | 'certFile'
   | 'autoCompactionMode'
   | 'autoCompactionRetention'
@@ -139,8 +141,9 @@ export class EtcdUpkeep {
   }
 }
 
-function clientUrlsOf({ advertiseClientUrls, etcdListen, certFile }: UpkeepSettings) {
+function clientUrlsOf(settings: UpkeepSettings) {
+  const { advertiseClientUrls, etcdListen } = settings;
   if (advertiseClientUrls.length > 0) return advertiseClientUrls;
   const fixed = etcdListen.filter((address) => portOf(address) > 0).slice(0, listingLimits.urls);
-  return fixed.map((address) => `${certFile === null ? 'http' : 'https'}://${address}`);
+  return fixed.map((address) => `${usesTls(settings) ? 'https' : 'http'}://${address}`);
 }

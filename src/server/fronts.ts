@@ -16,7 +16,7 @@ import { nodeLogins } from './auth/node-logins.js';
 import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
-import { apisOf, hostNamesOf } from './http-settings.js';
+import { apisOf, hostNamesOf, usesTls } from './http-settings.js';
 import { adminServerOf, createZooKeeperFront, type readSaslUsers } from './zookeeper-settings.js';
 
 export interface FrontsDeps extends BackupSource {
@@ -43,7 +43,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     timeline,
     mode: config.console,
     hasSecret,
-    hasTls: config.tls || config.certFile !== null,
+    hasTls: usesTls(config),
     recordBytesMax,
     files: pageFiles,
     backup: () => temporaryBackup(config.cluster, (file) => saveByCommand(file, config, deps)),

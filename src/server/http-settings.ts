@@ -41,15 +41,21 @@ export function hostNamesOf(config: ServerConfig): readonly string[] {
   return all.map((name) => name.toLowerCase());
 }
 
+/** Whether a server has certificates for its clients. */
+export function usesTls(config: Pick<ServerConfig, 'tls' | 'autoTls' | 'certFile'>): boolean {
+  return config.tls || config.autoTls || config.certFile !== null;
+}
+
 /** The certificates of a server; null: it has none. @throws QuorateError if they cannot be used */
 export async function certificatesOf(config: ServerConfig, log: Log): Promise<Certificates | null> {
   const { tls, secret, certUsers: namesAreUsers } = config;
-  if (!tls) return readCertificates(config, log);
+  if (config.certFile !== null || !usesTls(config)) return readCertificates(config, log);
+  // Loaded only here, because the encoding of certificates is large.
+  const { ownCertificates, unverifiableCertificates } = await import('./auth/own-certificates.js');
+  if (!tls) return unverifiableCertificates(hostNamesOf(config), nodeClock);
   if (secret === null) {
     const todo = 'create one with quorate secret new FILE, and give it with --secret-file';
     throw new QuorateError('BAD_REQUEST', `tls needs a secret: ${todo}`);
   }
-  // Loaded only here, because the encoding of certificates is large.
-  const { ownCertificates } = await import('./auth/own-certificates.js');
   return ownCertificates({ secret, hostNames: hostNamesOf(config), namesAreUsers }, nodeClock);
 }

@@ -155,6 +155,11 @@ test('--version prints the version alone', async () => {
   assert.match(out, /^\d+\.\d+\.\d+(?:-\w+)?\n$/);
 });
 
+test('quorate etcd --version begins with the line that scripts read from etcd', async () => {
+  const { out } = await quorate(['etcd', '--version']);
+  assert.match(out, /^etcd Version: 3\.6\.\d+\nQuorate Version: \S+\n$/);
+});
+
 test('every command has help with an example', async () => {
   const { code, out } = await quorate(['--help']);
   assert.is(code, 0);

@@ -51,6 +51,11 @@ test.after(async ({ folder, server, client }) => {
   rmSync(folder, { recursive: true });
 });
 
+test('an empty store has a size, because etcdctl divides by it', async ({ client }) => {
+  const status = [messages.Empty, messages.StatusResponse] as const;
+  assert.ok((await client.call('Maintenance/Status', status, {})).messages[0]?.dbSize);
+});
+
 test('a key is written and read, and the header tells the revision', async ({ client }) => {
   const written = await client.call('KV/Put', put, { key: bytes('a'), value: bytes('1') });
   const revision = written.messages[0]?.header?.revision ?? 0;
@@ -361,6 +366,19 @@ test('leases are granted, renewed and revoked with their keys', async ({ client 
   await client.call('Lease/LeaseRevoke', [messages.LeaseRequest, messages.HeaderOnly], { ID });
   const { messages: left } = await client.call('KV/Range', range, { key: bytes('leased') });
   assert.is(left[0]?.count, 0);
+});
+
+test('older leases are listed first', async ({ client }) => {
+  const ids: unknown[] = [];
+  while (ids.length < 8) {
+    ids.push((await client.call('Lease/LeaseGrant', grant, { TTL: 100 })).messages[0]?.ID);
+  }
+  const list = [messages.Empty, messages.LeaseLeasesResponse] as const;
+  const [answer] = (await client.call('Lease/LeaseLeases', list, {})).messages;
+  assert.equal(
+    answer?.leases.map(({ ID }) => ID),
+    ids,
+  );
 });
 
 test('a lease lists all its keys, however long they are', async ({ client }) => {

@@ -33,7 +33,7 @@ const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-own-version',
-    file: 'src/front/etcd/maintenance-service.ts',
+    file: 'src/base/etcd-version.ts',
     from: "etcdVersion = '3.6.14'",
     to: "etcdVersion = '0.1.0'",
     killer: version,

@@ -86,6 +86,12 @@ test('the flags for users keep their meaning', () => {
   assert.match(jwt.warnings.join(), /only while authentication is on.*with its own key/);
 });
 
+test('auto-tls counts only for https', () => {
+  const autoTls = (url: string) =>
+    translated(`--auto-tls --listen-client-urls ${url}`).flags.autoTls;
+  assert.equal(['https://10.0.0.1:1', 'http://10.0.0.1:1'].map(autoTls), [true, undefined]);
+});
+
 test('a file replaces the flags', () => {
   const file = join(folder, 'etcd.yaml');
   const security = 'client-transport-security: { cert-file: c, key-file: k, auto-tls: false }';

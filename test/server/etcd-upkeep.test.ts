@@ -15,6 +15,8 @@ const defaults: UpkeepSettings = {
   advertiseClientUrls: [],
   advertisePeerUrls: [],
   etcdListen: [],
+  tls: false,
+  autoTls: false,
   certFile: null,
   autoCompactionMode: 'periodic',
   autoCompactionRetention: '0',
@@ -92,7 +94,7 @@ test('the leader sets the limit of the history, unless the policy has one', () =
 });
 
 test('a server takes over the announcement of its address, and adds its client URLs', () => {
-  const { bench, machine, pass } = world({ etcdListen: ['0.0.0.0:2'], certFile: 'c' });
+  const { bench, machine, pass } = world({ etcdListen: ['0.0.0.0:2'], tls: true });
   const announced = {
     id: 7n,
     peerId: '',

@@ -113,6 +113,16 @@ test('without them, this machine is served in every way', async () => {
   assert.equal(await served(port), ['plain', 'anonymous', 'stranger', 'client']);
 });
 
+test('with auto-tls, a client needs no certificate, and cannot verify that of the server', async () => {
+  const settings = { listen: '127.0.0.1:0', data: path('auto'), mdns: false, autoTls: true };
+  await using server = await createServer(settings);
+  const port = server.addresses[0]?.split(':')[1] ?? '';
+  const trusting = { rejectUnauthorized: false, agent: false };
+  const [response] = await once(getTls(`https://127.0.0.1:${port}/version`, trusting), 'response');
+  assert.is(response.resume().statusCode, 200);
+  assert.equal(await served(port), ['plain']);
+});
+
 test('other machines need TLS if the server has it, and a proof if it has a secret', () => {
   const cert = { cert: '', key: '' };
   const rows = [

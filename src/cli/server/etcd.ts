@@ -4,6 +4,8 @@
 
 import type { Command } from 'commander';
 import { QuorateError } from '../../base/errors.js';
+import { etcdVersion } from '../../base/etcd-version.js';
+import { programVersion } from '../../server/program-version.js';
 import { readName } from '../base/arguments.js';
 import type { GlobalOptions } from '../base/context.js';
 import { type Ending, UsageError } from '../base/faults.js';
@@ -33,6 +35,11 @@ export function addEtcd(program: Command, ending: Ending): void {
       const { runServer } = await import('../../server/process/run.js');
       ending.code = await runServer({ ...translation.flags, secretFile }, translation.warnings);
     });
+}
+
+/** What `quorate etcd --version` prints. Scripts that start etcd read the first line. */
+export function etcdVersionText(): string {
+  return `etcd Version: ${etcdVersion}\nQuorate Version: ${programVersion()}\n`;
 }
 
 /** An empty word is probably a variable that is not set. */

@@ -29,6 +29,7 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--etcd-listen <host:port,...>', 'also serve gRPC and JSON here, such as :2379')
     .option('--allow-host <name,...>', 'other names of this server in HTTP requests')
     .option('--tls', "use TLS with the cluster's own certificates (quorate cert new)")
+    .option('--auto-tls', 'use TLS with a certificate that clients cannot verify')
     .option('--cert-file <file>', 'certificate for gRPC and JSON over TLS')
     .option('--key-file <file>', 'private key of this certificate')
     .option('--trusted-ca-file <file>', 'require client certificates signed by these authorities')

@@ -44,10 +44,11 @@ export class LocalState {
   }
 
   /** Catches up now, and not at the first read: by then the cluster may have lost its quorum. */
-  start(): void {
+  start(caughtUp?: () => void): void {
     this.catchUp((error) => {
-      if (error === null || this.#isStopped) return;
-      this.#timer = this.#clock.after(pauseMillis, () => this.start());
+      if (this.#isStopped) return;
+      if (error === null) caughtUp?.();
+      else this.#timer = this.#clock.after(pauseMillis, () => this.start(caughtUp));
     });
   }
 

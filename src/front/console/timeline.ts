@@ -21,7 +21,7 @@ const repeatsWithin = 4;
 
 /** Changes that every busy server makes often, and those that the console shows in another way. */
 const routine =
-  /^(?:membership|leader elected|member is alive again|(?:writing a )?snapshot(?: written)?)$/;
+  /^(?:membership|leader elected|ready to serve .*|member is alive again|(?:writing a )?snapshot(?: written)?)$/;
 
 type Level = TimelineEvent['level'];
 

@@ -16,6 +16,7 @@ import {
   isWildcardHost,
   portOf,
 } from '../../wire/bytes/addresses.js';
+import type { MemberStatus } from '../../wire/client/client-messages.js';
 import { statusFor } from '../grpc/api.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
@@ -31,6 +32,10 @@ import {
 import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.js';
 
 type ListCall = Call<Writable<typeof MemberListResponse.fields>>;
+
+/** How often a promotion looks at its member, and how long at most: twice the default of
+ * `stabilisation`. Milliseconds. */
+const promotionMillis = { look: 100, most: 10_000 } as const;
 
 /** The methods by their names. */
 export function clusterService(context: EtcdContext): Service {
@@ -64,12 +69,7 @@ export function clusterService(context: EtcdContext): Service {
     }),
 
     MemberPromote: unary(MemberRequest, MemberListResponse, ({ ID }, call) => {
-      const promote = ofOne(ID, (one) => {
-        if (!isLearner(one)) return etcdErrors.notLearner;
-        if (one.member === null || one.member.role === 'learner') return etcdErrors.learnerNotReady;
-        return [{ ...one.listing, isLearner: false }];
-      });
-      change(context, call, promote, answer(call));
+      promote(context, ID, call);
     }),
 
     MemberRemove: unary(MemberRequest, MemberListResponse, ({ ID }, call) => {
@@ -112,6 +112,36 @@ function ofOne(
     const listings = changed(one, others);
     return 'code' in listings ? listings : [...listingsOf(others), ...listings];
   };
+}
+
+/**
+ * etcd promotes a learner as soon as it has caught up. Quorate's leader first watches it for some
+ * seconds. The call waits for that, so that success means that the member can vote.
+ */
+function promote(context: EtcdContext, id: number | bigint, call: ListCall): void {
+  const { clock, replica, options } = context;
+  const giveUpAt = clock.monotonicMillis() + promotionMillis.most;
+  const promoted = ofOne(id, (one) => {
+    if (one.member === null || one.member.role === 'learner') return etcdErrors.learnerNotReady;
+    return [{ ...one.listing, isLearner: false }];
+  });
+  const look = (): void => {
+    if (call.isOver) return;
+    const member = memberWith(listedMembers(replica, options), id)?.member;
+    const isSoonReady = member?.role === 'learner' && isUp(member) && !member.snapshot;
+    if (isSoonReady && clock.monotonicMillis() < giveUpAt) clock.after(promotionMillis.look, look);
+    else change(context, call, promoted, () => call.reply(listFor(context, call.client)));
+  };
+  context.whenCurrent(call, () => {
+    const one = memberWith(listedMembers(replica, options), id);
+    if (one === undefined || isLearner(one)) look();
+    else call.fail(etcdErrors.notLearner);
+  });
+}
+
+/** A follower may not have heard from a new member yet. */
+function isUp({ health }: MemberStatus): boolean {
+  return health === 'alive' || health === 'unknown';
 }
 
 function remove(context: EtcdContext, id: number | bigint, call: ListCall): void {

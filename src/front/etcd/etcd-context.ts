@@ -64,6 +64,7 @@ export class EtcdContext implements Backend {
   readonly options: EtcdOptions;
   #clusterId: bigint | null = null;
   #memberId = 0n;
+  #lastLeaseId = 0;
   /** The listings from which `#memberId` comes. */
   #listings: Listings | undefined | null = null;
 
@@ -76,10 +77,11 @@ export class EtcdContext implements Backend {
     this.options = options;
   }
 
-  /** A random id for a lease, from 2^32 to 2^53. Some clients use its lower 32 bits as a time to
-   * live. */
+  /** An id for a lease, from 2^32 to 2^53. Some clients use its lower 32 bits as a time to live.
+   * The first one is random. Then they ascend as in etcd, so older leases are listed first. */
   leaseId(): number {
-    return 2 ** 32 + this.options.random() * 63;
+    this.#lastLeaseId ||= 2 ** 32 + this.options.random() * 63;
+    return ++this.#lastLeaseId;
   }
 
   /** The header of a response. @param revision 0: without one */

@@ -2,9 +2,10 @@
  * etcd's pages for its version and for health checks. Source: its file `etcdhttp/health.go`.
  */
 
+import { etcdVersion } from '../../base/etcd-version.js';
 import { isServing, type Page } from '../grpc/api.js';
 import type { EtcdContext } from './etcd-context.js';
-import { alarmsOf, etcdVersion } from './maintenance-service.js';
+import { alarmsOf } from './maintenance-service.js';
 
 type Pages = Record<string, (query: URLSearchParams) => Page>;
 

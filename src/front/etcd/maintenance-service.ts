@@ -2,6 +2,7 @@
  * etcd's Maintenance service.
  */
 
+import { etcdVersion } from '../../base/etcd-version.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
 import type { ValueOf, Writable } from '../../grpc/protobuf.js';
@@ -25,8 +26,6 @@ import {
 import { listedMembers } from './listed-members.js';
 import { LongCalls } from './long-calls.js';
 
-/** The version that clients receive. They compare three numbers. */
-export const etcdVersion = '3.6.14';
 const storageVersion = '3.6.0';
 
 /** The types of alarms by their numbers. */
@@ -95,13 +94,15 @@ function statusOf(context: EtcdContext): Writable<typeof StatusResponse.fields> 
     ({ member }) => member !== null && member.memberId === leader?.memberId,
   );
   const { used = 0, limit = 0 } = replica.usages().find(({ name }) => name === 'state') ?? {};
+  // `etcdctl endpoint status` divides by it.
+  const dbSize = Math.max(1, Math.ceil(used));
   const raised = replica.state?.alarms ?? [];
   return {
     header: context.header(),
     version: etcdVersion,
     storageVersion,
-    dbSize: Math.ceil(used),
-    dbSizeInUse: Math.ceil(used),
+    dbSize,
+    dbSizeInUse: dbSize,
     dbSizeQuota: limit,
     leader: leading?.listing.id ?? 0,
     raftIndex: commitIndex,

@@ -129,7 +129,8 @@ export class GrpcFront implements Front {
     const local = new LocalState(replica, session, clock);
     const parts = { replica, clock, session, local };
     const backend = { ...parts, gate: new Gate({ ...parts, log }, logins) };
-    local.start();
+    // Scripts that start etcd wait for these words.
+    local.start(() => log.info({}, 'ready to serve client requests'));
     const apis = this.#deps.apis(backend);
     const methods = new Map<string, Method>();
     for (const [service, ofService] of apis.flatMap(({ services }) => Object.entries(services))) {

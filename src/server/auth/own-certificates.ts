@@ -9,7 +9,11 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Certificates } from '../../transport/clients/http-access.js';
-import { type NetworkSecret, parseSecret } from '../../transport/gate/network-secret.js';
+import {
+  type NetworkSecret,
+  newSecretText,
+  parseSecret,
+} from '../../transport/gate/network-secret.js';
 import { Authority } from './authority.js';
 
 const dayMillis = 86_400_000;
@@ -26,11 +30,13 @@ interface OwnServer {
   /** Its names and addresses besides those of the machine. */
   readonly hostNames: readonly string[];
   readonly namesAreUsers: boolean;
+  /** Whether clients need a certificate of the same authority. @default true */
+  readonly checksClients?: boolean;
 }
 
 /** The certificates of a server with `tls`. */
 export function ownCertificates(
-  { secret, hostNames, namesAreUsers }: OwnServer,
+  { secret, hostNames, namesAreUsers, checksClients = true }: OwnServer,
   clock: Pick<Clock, 'wallMillis'>,
 ): Certificates {
   const issue = () => {
@@ -50,7 +56,7 @@ export function ownCertificates(
     };
     const certificates = {
       ...new Authority(secret.spoken).issue(subject),
-      ca: authorities(secret),
+      ...(checksClients && { ca: authorities(secret) }),
     };
     return { certificates, keys: secret.understood, fromMillis };
   };
@@ -62,6 +68,15 @@ export function ownCertificates(
     return used.certificates;
   };
   return { ...used.certificates, namesAreUsers, newest };
+}
+
+/** The certificates of a server with `auto-tls`. Nobody knows their authority. */
+export function unverifiableCertificates(
+  hostNames: readonly string[],
+  clock: Pick<Clock, 'wallMillis'>,
+): Certificates {
+  const secret = parseSecret(newSecretText());
+  return ownCertificates({ secret, hostNames, namesAreUsers: false, checksClients: false }, clock);
 }
 
 /** The certificates of the authorities of all keys, as PEM. */

@@ -60,7 +60,7 @@ export const different: Readonly<Record<string, string>> = {
   'DeleteRange.prev_kv': previous,
   'WatchResponse.header':
     'With old events, its revision is that of the last event, not the newest.',
-  'LeaseLeasesResponse.leases': 'They are not sorted by the time that is left.',
+  'LeaseLeasesResponse.leases': 'They are sorted by ID, not by the time that is left.',
   'MemberAdd.peerURLs': 'The member is only announced. It has no vote until its server has joined.',
   'MemberPromote.ID': 'Quorate decides who votes. The call succeeds once the member has caught up.',
   'MemberUpdate.peerURLs': 'It changes only the URLs that are listed.',
