@@ -2,9 +2,9 @@
  * Starts the servers of `go/integration`. The start of Node costs more than most of those tests, so
  * a process whose server was stopped runs the next one. A server that a test kills really dies.
  *
- * Each server has one connection. The test sends etcd's flags as a line of JSON. It gets a line with
- * the id of the process, then the log, and the end of the connection when the server has ended. It
- * sends anything more to stop the server, or ends its side to kill it.
+ * Each server has one connection. The test sends etcd's flags as a line of JSON. It gets a line
+ * with the id of the process, then the log. The connection ends when the server has ended. The test
+ * sends another line to stop the server, or ends its side to kill it.
  */
 
 import { type ChildProcess, fork, spawn } from 'node:child_process';

@@ -113,7 +113,7 @@ test('without them, this machine is served in every way', async () => {
   assert.equal(await served(port), ['plain', 'anonymous', 'stranger', 'client']);
 });
 
-test('with auto-tls, a client needs no certificate, and cannot verify that of the server', async () => {
+test('with auto-tls, a client needs no certificate, and cannot verify the server', async () => {
   const settings = { listen: '127.0.0.1:0', data: path('auto'), mdns: false, autoTls: true };
   await using server = await createServer(settings);
   const port = server.addresses[0]?.split(':')[1] ?? '';
