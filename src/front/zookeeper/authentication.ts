@@ -7,7 +7,7 @@
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
 import { byteText, textBytes } from '../../machine/commands/byte-text.js';
 import { type Identity, zkError } from '../../machine/commands/znode-commands.js';
-import type { ZooKeeperAccess } from './access.js';
+import type { Pass } from '../base/gate.js';
 import { opCode, type Proof, type Read, type Write } from './requests.js';
 
 /** The realm that ZooKeeper's clients expect. */
@@ -32,11 +32,11 @@ const failed: Read = { kind: 'known', error: zkError.authFailed };
 /** The authentication of one connection. */
 export class Authentication {
   readonly #deps: AuthenticationDeps;
-  readonly #access: Pick<ZooKeeperAccess, 'claim'>;
+  readonly #access: Pick<Pass, 'claim'>;
   /** That of the challenge which the client has not answered yet. */
   #nonce: string | null = null;
 
-  constructor(deps: AuthenticationDeps, access: Pick<ZooKeeperAccess, 'claim'>) {
+  constructor(deps: AuthenticationDeps, access: Pick<Pass, 'claim'>) {
     this.#access = access;
     this.#deps = deps;
   }
