@@ -15,10 +15,12 @@ import type { Check, Stage } from './stage.js';
 
 const objects = 3000;
 const writers = 8;
-const configMaps = '/api/v1/namespaces/default/configmaps';
+/** The path of the objects that the checks write. */
+export const configMaps = '/api/v1/namespaces/default/configmaps';
 
-/** Starts kube-apiserver. @returns a function that calls it; with a body it is a POST. */
-async function startApiServer(stage: Stage) {
+/** Starts kube-apiserver. @returns a function that calls it; with a body it is a POST.
+ * @param others flags that replace or add to its own */
+export async function startApiServer(stage: Stage, others: Record<string, string> = {}) {
   const port = await freePort();
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   fs.writeFileSync(stage.path('accounts.key'), privateKey.export({ type: 'pkcs8', format: 'pem' }));
@@ -36,6 +38,7 @@ async function startApiServer(stage: Stage) {
     'service-account-key-file': 'accounts.key',
     'service-account-signing-key-file': 'accounts.key',
     'token-auth-file': 'tokens.csv',
+    ...others,
   };
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   stage.start('kube-apiserver', ['kube-apiserver', ...words]);

@@ -7,6 +7,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { certificates } from './certificates.js';
 import { clientv3 } from './clientv3.js';
 import { coredns } from './coredns.js';
 import { etcdctl } from './etcdctl.js';
@@ -23,6 +24,7 @@ const checks: Readonly<Record<string, Check>> = {
   traefik,
   patroni: patroni('etcd3'),
   kubernetes,
+  certificates,
   etcdctl,
   'npm-etcd3': npmEtcd3,
   'python-etcd3': pythonEtcd3,
