@@ -9,6 +9,7 @@
  */
 
 import { get } from 'node:http';
+import { setTimeout as pause } from 'node:timers/promises';
 import { Meters } from '../../src/base/meters.js';
 import * as messages from '../../src/front/etcd/etcd-messages.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
@@ -98,10 +99,10 @@ await play(1_800_000 + 2 * rounds * seconds * 1000, async (scene) => {
   say(`with three readers of the event stream, each round: ${more.map(percent).join(', ')}`);
   goal(`the readers cost ${percent(medianOf(more))}; goal: 3 %`, medianOf(more) <= 0.03);
 
+  // The last round may have begun a snapshot, which must not count as idle work.
+  await pause(seconds * 1000);
   const batches = ((await total(addresses, batchCounts)) - batchesBefore) / sent;
-  const before = cpu();
-  for (let n = 0; n < scrapes; n++) await pageOf(addresses[n % 3] as string);
-  const scrapeMicros = ((cpu() - before) * 1e6) / scrapes;
+  const scrapeMicros = await scrapingMicros(addresses, cpu);
   const parts = [
     countingMicros(perSecond),
     batches * timingMicros(),
@@ -156,6 +157,16 @@ async function total(addresses: readonly string[], names: string): Promise<numbe
   const lines = [...text.matchAll(new RegExp(`^${names} (.*)`, 'gm'))];
   if (lines.length === 0) throw new Error(`there is no metric ${names}`);
   return lines.reduce((sum, [, number]) => sum + Number(number), 0);
+}
+
+/** The servers' CPU time for one scrape, without what they need in the same time while idle. */
+async function scrapingMicros(addresses: readonly string[], cpu: () => number): Promise<number> {
+  const [before, begun] = [cpu(), performance.now()];
+  for (let n = 0; n < scrapes; n++) await pageOf(addresses[n % 3] as string);
+  const after = cpu();
+  await pause(performance.now() - begun);
+  const idle = cpu() - after;
+  return (Math.max(0, after - before - idle) * 1e6) / scrapes;
 }
 
 /** The CPU time that a meter takes for one request. The clock is slowed, so that as many requests
