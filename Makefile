@@ -80,7 +80,7 @@ endef
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim fuzz mutants sim-mutants model run-server cluster kill-leader \
   failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-sessions bench-console clean lab lab-deps deb executable check-kubernetes
+  bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-sessions bench-floods bench-console clean lab lab-deps deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -322,6 +322,9 @@ screenshots: build ## Take the pictures of the console for the README; FOLDER=DI
 
 bench-sessions: build ## 10,000 sessions of ZooKeeper's protocol, on Quorate and ZooKeeper; SESSIONS KILLS
 	@exec $(NODE_TS) test/bench/many-sessions.ts
+
+bench-floods: build ## What attacks cost other clients, 3 minutes; ONLY=idle,pings SECONDS=n
+	@SECONDS=$(SECONDS) exec $(NODE_TS) test/bench/floods.ts $(call quote_each,$(subst $(comma), ,$(ONLY)))
 
 bench-console: build ## The console's first content, and the cost of its readers and of metrics; KEYS CLIENTS ROUNDS SECONDS
 	@exec $(NODE_TS) test/bench/console-cost.ts

@@ -9,7 +9,8 @@
 import { joinBytes, lengthOf } from '../base/join-bytes.js';
 import type { Begun, RequestMeter } from '../base/meters.js';
 import { type HeaderList, headerOf } from '../http2/hpack.js';
-import type { Http2Stream, RequestReceiver } from '../http2/http2-connection.js';
+import type { RequestReceiver } from '../http2/http2-connection.js';
+import type { Http2Stream } from '../http2/http2-stream.js';
 import {
   errorName,
   type GrpcError,
@@ -350,6 +351,10 @@ function unaryReceiver(method: UnaryMethod, call: GrpcCall<never>): MessageRecei
   };
 }
 
+/** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
+const partCost = 200;
+const copiedBytesMax = 8192;
+
 /** Splits the body of a request into messages. */
 class MessageReader implements RequestReceiver {
   readonly #options: GrpcOptions;
@@ -384,6 +389,14 @@ class MessageReader implements RequestReceiver {
     }
     this.#isComplete = isLast;
     this.#deliver();
+    // A small part that stays must not keep all that the socket has read with it.
+    const last = this.#parts.at(-1);
+    if (last === undefined || bytes.length === 0 || last.length >= copiedBytesMax) return;
+    this.#parts[this.#parts.length - 1] = Uint8Array.from(last);
+  }
+
+  get heldBytes(): number {
+    return this.#length + this.#parts.length * partCost;
   }
 
   setPaused(isPaused: boolean): void {

@@ -10,7 +10,7 @@
  */
 
 import { joinBytes } from '../base/join-bytes.js';
-import { TokenBucket } from '../base/token-bucket.js';
+import { FloodLimits } from './flood-limits.js';
 import {
   frameFlag,
   frameHeaderBytes,
@@ -23,6 +23,7 @@ import {
 import { type HeaderList, HpackDecoder, headerOf } from './hpack.js';
 import { errorCode, Http2Error } from './http2-error.js';
 import { Http2Sender, type OutgoingStream } from './http2-sender.js';
+import { Http2Stream } from './http2-stream.js';
 import { RequestHeaders } from './request-headers.js';
 
 /** The first bytes of each connection, section 3.4. */
@@ -39,23 +40,22 @@ const connectionWindow = 4 << 20;
 const blockFramesMax = 8;
 const blockBytesMax = 32 * 1024;
 
-/** Limits early resets, which cost us more than clients (CVE-2023-44487, CVE-2025-8671). */
-const resetRate = { burst: 1000, perSecond: 33 };
-
 /** Resets of streams that were open for this long do not count: calls may time out together. */
 const briefMillis = 1000;
-
-/** Limits frames without effect (CVE-2019-9511 to -9518). Each response allows two more, and each
- * DATA frame three: clients answer it with window updates, and measure the network by a PING. */
-const idleFrameRate = { burst: 1000, perSecond: 100 };
-const allowedPerResponse = 2;
-const allowedPerData = 3;
 
 /** Most streams to remember that we ended before the client did. Their frames are ignored. */
 const leftMax = 1000;
 
+/** A smaller DATA frame must begin or complete a message, bytes. */
+const smallBytes = 64;
+
+/** Estimated memory of a stream and its call, bytes. */
+const streamCost = 1500;
+
 /** Receives the body of a request. */
 export interface RequestReceiver {
+  /** The memory of the part of the body that it has not processed yet. @default 0 */
+  readonly heldBytes?: number;
   /** Part of the body, possibly empty. The bytes are a view of what the socket has read. */
   data(bytes: Uint8Array, isLast: boolean): void;
   /** The client has cancelled the request, or the connection has closed. */
@@ -70,59 +70,6 @@ export interface Http2Owner {
   hasOutput(): void;
 }
 
-/** One request and its response. */
-export class Http2Stream {
-  readonly #connection: Http2Connection;
-  readonly #sender: Http2Sender;
-  readonly #out: OutgoingStream;
-
-  constructor(connection: Http2Connection, sender: Http2Sender, out: OutgoingStream) {
-    this.#connection = connection;
-    this.#sender = sender;
-    this.#out = out;
-  }
-
-  /** The response has ended, or the client no longer wants it. */
-  get isEnded(): boolean {
-    return this.#out.isEnded;
-  }
-
-  /** Bytes of the response that wait for the client. */
-  get queuedBytes(): number {
-    return this.#out.queuedBytes;
-  }
-
-  /** The same for all streams of the connection. */
-  get connectionQueuedBytes(): number {
-    return this.#sender.queuedBytes;
-  }
-
-  /** Calls `then` whenever data that had to wait has been sent. */
-  onDrained(then: () => void): void {
-    this.#out.drained = then;
-  }
-
-  /** Sends the headers of the response. @param isLast it has no body */
-  respond(headers: HeaderList, isLast = false): void {
-    if (!this.isEnded) this.#sender.headers(this.#out, headers, isLast);
-  }
-
-  /** Sends part of the body. The bytes must not change afterwards. */
-  send(bytes: Uint8Array): void {
-    this.#sender.data(this.#out, bytes);
-  }
-
-  /** Ends the response after its body. */
-  end(trailers: HeaderList = []): void {
-    this.#sender.end(this.#out, trailers);
-  }
-
-  /** While a stream is paused, the client may only send the rest of its window. */
-  setPaused(isPaused: boolean): void {
-    this.#connection.setPaused(this.#out.id, isPaused);
-  }
-}
-
 interface OpenStream {
   readonly out: OutgoingStream;
   receiver: RequestReceiver | null;
@@ -131,6 +78,8 @@ interface OpenStream {
   bodyBytesLeft: number | null;
   /** Bytes received since the last window update. */
   received: number;
+  /** Its memory as last counted, bytes. */
+  held: number;
   isPaused: boolean;
   /** The client has sent everything. */
   isComplete: boolean;
@@ -138,14 +87,17 @@ interface OpenStream {
 
 /** The server's end of one connection. */
 export class Http2Connection {
+  /** The estimated memory of its open requests, bytes. */
+  heldBytes = 0;
+  /** It was ended because of a flood. */
+  wasFlooded = false;
   readonly #owner: Http2Owner;
   readonly #sender: Http2Sender;
   readonly #decoder = new HpackDecoder();
   readonly #streams = new Map<number, OpenStream>();
   /** Ids of streams that we ended before the client did. */
   readonly #left = new Set<number>();
-  readonly #resets = new TokenBucket(resetRate);
-  readonly #idleFrames = new TokenBucket(idleFrameRate);
+  readonly #limits = new FloodLimits();
   /** The start of a frame that has not arrived completely. */
   #rest: Uint8Array = new Uint8Array(0);
   #hasPreface = false;
@@ -194,6 +146,7 @@ export class Http2Connection {
       this.#rest = bytes.subarray(this.#read(bytes));
     } catch (error) {
       if (!(error instanceof Http2Error)) throw error;
+      this.wasFlooded = error.code === errorCode.enhanceYourCalm;
       this.#goAway(this.#lastId, error.code, error.message);
       this.closed();
     }
@@ -207,8 +160,7 @@ export class Http2Connection {
   /** Advances the time. Call it at least once a second. */
   tick(elapsedMillis: number): void {
     this.#nowMillis += elapsedMillis;
-    this.#resets.elapsed(elapsedMillis);
-    this.#idleFrames.elapsed(elapsedMillis);
+    this.#limits.elapsed(elapsedMillis);
   }
 
   /** Asks the client to send no new requests here. Open ones continue; call `leave` next. */
@@ -230,6 +182,7 @@ export class Http2Connection {
       receiver?.cancelled();
     }
     this.#streams.clear();
+    this.heldBytes = 0;
   }
 
   /** See `Http2Stream.setPaused`. */
@@ -244,7 +197,7 @@ export class Http2Connection {
   reset(id: number, code: number): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
-    this.#streams.delete(id);
+    this.#remove(stream);
     this.#sender.drop(stream.out);
     this.#sender.frame(frameType.rstStream, 0, id, u32(code));
     if (!stream.isComplete) this.#ignore(id);
@@ -311,8 +264,8 @@ export class Http2Connection {
       case frameType.ping:
         expect(payload.length === 8, errorCode.frameSize, 'PING');
         expect(id === 0, errorCode.protocol, 'PING on a stream');
-        if ((flags & frameFlag.ack) !== 0) return;
         this.#idle('too_many_pings');
+        if ((flags & frameFlag.ack) !== 0) return;
         this.#sender.frame(frameType.ping, frameFlag.ack, 0, payload);
         return;
       case frameType.windowUpdate:
@@ -327,7 +280,7 @@ export class Http2Connection {
         return;
       case frameType.goAway:
         expect(id === 0, errorCode.protocol, 'GOAWAY on a stream');
-        return;
+        return this.#idle('too many GOAWAY frames');
       default:
         this.#idle('too many unknown frames');
     }
@@ -341,7 +294,7 @@ export class Http2Connection {
       this.#received = 0;
     }
     const stream = this.#known(id);
-    if (stream === null) return;
+    if (stream === null) return length < smallBytes ? this.#limits.late() : undefined;
     if (stream.isComplete) {
       this.#refuse(id, errorCode.streamClosed);
       return;
@@ -373,7 +326,23 @@ export class Http2Connection {
 
   #deliver(stream: OpenStream, body: Uint8Array, isLast: boolean): void {
     if (isLast) stream.isComplete = true;
-    stream.receiver?.data(body, isLast);
+    const { receiver } = stream;
+    const before = receiver?.heldBytes ?? 0;
+    receiver?.data(body, isLast);
+    const after = receiver?.heldBytes ?? 0;
+    if (stream.held === streamCost + after || !this.#streams.has(stream.out.id)) return;
+    this.#hold(stream, streamCost + after);
+    const isCrumb = body.length < smallBytes && before > 0 && after > before;
+    if (isCrumb && !stream.isPaused) this.#idle('too many small DATA frames');
+  }
+
+  #hold(stream: OpenStream, bytes: number): void {
+    this.heldBytes += bytes - stream.held;
+    stream.held = bytes;
+  }
+
+  #remove(stream: OpenStream): void {
+    if (this.#streams.delete(stream.out.id)) this.#hold(stream, 0);
   }
 
   #headers(flags: number, id: number, payload: Uint8Array): void {
@@ -409,7 +378,7 @@ export class Http2Connection {
       return;
     }
     const stream = this.#known(id);
-    if (stream === null) return;
+    if (stream === null) return this.#limits.late();
     if (stream.isComplete) this.#refuse(id, errorCode.streamClosed);
     else if (!isLast || !headers.isTrailers || (stream.bodyBytesLeft ?? 0) > 0) {
       this.#refuse(id, errorCode.protocol);
@@ -422,6 +391,7 @@ export class Http2Connection {
       return;
     }
     this.#lastId = id;
+    this.#limits.opened();
     const out = this.#sender.stream(id);
     const stream: OpenStream = {
       out,
@@ -429,10 +399,12 @@ export class Http2Connection {
       openedMillis: this.#nowMillis,
       bodyBytesLeft: null,
       received: 0,
+      held: 0,
       isPaused: false,
       isComplete: isLast,
     };
     this.#streams.set(id, stream);
+    this.#hold(stream, streamCost);
     if (this.#streams.size > streamsMax) {
       this.#refuse(id, errorCode.refusedStream);
       return;
@@ -454,19 +426,19 @@ export class Http2Connection {
 
   /** The response has been sent. */
   #ended(id: number, stream: OpenStream): void {
-    this.#idleFrames.spend(-allowedPerResponse);
-    if (stream.isComplete) this.#streams.delete(id);
+    this.#limits.responded();
+    if (stream.isComplete) this.#remove(stream);
     // We do not need the rest of the request (section 8.1).
     else this.reset(id, errorCode.none);
   }
 
   #resetByClient(id: number): void {
     const stream = this.#known(id, true);
-    if (stream === null) return;
-    this.#streams.delete(id);
+    if (stream === null) return this.#limits.late();
+    this.#remove(stream);
     this.#sender.drop(stream.out);
     stream.receiver?.cancelled();
-    if (this.#nowMillis - stream.openedMillis < briefMillis) this.#charge();
+    if (this.#nowMillis - stream.openedMillis < briefMillis) this.#limits.reset();
   }
 
   /** Ends a stream whose client has broken a rule. */
@@ -475,20 +447,13 @@ export class Http2Connection {
     if (this.#streams.has(id)) this.reset(id, code);
     else this.#sender.frame(frameType.rstStream, 0, id, u32(code));
     receiver?.cancelled();
-    this.#charge();
-  }
-
-  #charge(): void {
-    if (!this.#resets.has(1)) throw new Http2Error(errorCode.enhanceYourCalm, 'too many resets');
-    this.#resets.spend(1);
+    this.#limits.reset();
   }
 
   /** Counts a frame without effect. @throws Http2Error when there are too many */
   #idle(tooMany: string): void {
-    this.#idleFrames.spend(-allowedPerData * this.#sender.dataFrames);
+    this.#limits.idle(tooMany, this.#sender.dataFrames);
     this.#sender.dataFrames = 0;
-    if (!this.#idleFrames.has(1)) throw new Http2Error(errorCode.enhanceYourCalm, tooMany);
-    this.#idleFrames.spend(1);
   }
 
   /** The open stream of a frame; null when the frame is to be ignored. */
@@ -534,7 +499,7 @@ export class Http2Connection {
     expect(id === 0, errorCode.protocol, 'SETTINGS on a stream');
     if ((flags & frameFlag.ack) !== 0) {
       expect(payload.length === 0, errorCode.frameSize, 'SETTINGS');
-      return;
+      return this.#idle('too many SETTINGS frames');
     }
     expect(payload.length % 6 === 0, errorCode.frameSize, 'SETTINGS');
     this.#hasSettings = true;
@@ -550,7 +515,7 @@ export class Http2Connection {
     }
     // Once for each frame, because it changes all streams.
     if (window !== null) {
-      this.#idleFrames.spend(this.#streams.size >> 10);
+      this.#limits.changed(this.#streams.size);
       const open = Array.from(this.#streams.values(), ({ out }) => out);
       this.#sender.setStreamWindow(window, open);
     }

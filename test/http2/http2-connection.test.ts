@@ -366,6 +366,13 @@ test('floods end the connection', () => {
     ],
     ping: () => [frame(ping, 0, 0, new Uint8Array(8))],
     settings: () => [frame(settings, 0, 0)],
+    'answers to ping': () => [frame(ping, frameFlag.ack, 0, new Uint8Array(8))],
+    'answers to settings': () => [frame(settings, frameFlag.ack, 0)],
+    'go away': () => [frame(goAway, 0, 0, new Uint8Array(8))],
+    'resets of an ended stream': (peer, i) => [
+      ...(i === 0 ? [frame(headers, endHeaders, 1, peer.block(request))] : []),
+      ...Array.from({ length: 2 }, () => frame(rstStream, 0, 1, u32(8))),
+    ],
     priority: () => [frame(priority, 0, 1, [0, 0, 0, 0, 0])],
     'empty data': (peer, i) => [
       ...(i === 0 ? [frame(headers, endHeaders, 1, peer.block(request))] : []),

@@ -4,7 +4,8 @@
 
 import { frameHeaderBytes, frameType, u32, u32At } from '../../src/http2/frames.js';
 import { type HeaderList, HpackDecoder, HpackEncoder } from '../../src/http2/hpack.js';
-import { Http2Connection, type Http2Stream, preface } from '../../src/http2/http2-connection.js';
+import { Http2Connection, preface } from '../../src/http2/http2-connection.js';
+import type { Http2Stream } from '../../src/http2/http2-stream.js';
 
 /** A frame from the server. */
 export interface Frame {

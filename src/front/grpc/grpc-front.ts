@@ -17,12 +17,8 @@ import type { Usage } from '../../base/usage.js';
 import { GrpcCalls, type GrpcOptions, isGrpc } from '../../grpc/grpc-calls.js';
 import type { ClientPath, Method } from '../../grpc/methods.js';
 import type { HeaderList } from '../../http2/hpack.js';
-import {
-  Http2Connection,
-  type Http2Stream,
-  preface,
-  type RequestReceiver,
-} from '../../http2/http2-connection.js';
+import { Http2Connection, preface, type RequestReceiver } from '../../http2/http2-connection.js';
+import type { Http2Stream } from '../../http2/http2-stream.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Front } from '../base/front.js';
 import { Gate } from '../base/gate.js';
@@ -40,6 +36,9 @@ const silentMillisMax = 30_000;
 
 /** While more bytes wait for a client, we do not read from it. */
 const unreadBytesMax = 1024 * 1024;
+
+/** The memory for open requests of HTTP/2, and again for unfinished bodies of JSON, bytes. */
+const heldBytesDefault = 256 * 1024 * 1024;
 
 /** Largest message, bytes: etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
 const messageBytesDefault = 2 * 1024 * 1024;
@@ -64,6 +63,8 @@ export interface GrpcFrontDeps {
   ) => boolean;
   /** etcd's limit for requests, if it raises that for messages. @default etcd's */
   readonly requestBytesMax?: number;
+  /** @default `heldBytesDefault` */
+  readonly heldBytesMax?: number;
 }
 
 /** The replica in use, and the APIs that use it. */
@@ -83,9 +84,12 @@ export class GrpcFront implements Front {
   readonly #sockets = new Map<Socket, ClientPath>();
   #served: Served | null = null;
   #timer: Timer | null = null;
+  /** The memory of open requests at the last tick. */
+  readonly #memory: { used: number; readonly limit: number; overflows: number };
 
   constructor(deps: GrpcFrontDeps) {
     this.#deps = deps;
+    this.#memory = { used: 0, limit: deps.heldBytesMax ?? heldBytesDefault, overflows: 0 };
     const methodAt = (path: string): Method | undefined => this.#served?.methods.get(path);
     const raised = (deps.requestBytesMax ?? 0) + additionalBytes;
     const messageBytesMax = Math.max(messageBytesDefault, raised);
@@ -96,6 +100,7 @@ export class GrpcFront implements Front {
       apis: () => this.#served?.apis ?? [],
       methodAt,
       bodyBytesMax: 2 * messageBytesMax,
+      bodies: { bytesLeft: this.#memory.limit },
       hostNames: deps.hostNames,
     };
     this.#http = createServer((request, response) => {
@@ -157,7 +162,7 @@ export class GrpcFront implements Front {
   }
 
   usages(): readonly Usage[] {
-    return [];
+    return [{ name: 'grpc-requests', unit: 'bytes', ...this.#memory }];
   }
 
   /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
@@ -183,6 +188,8 @@ export class GrpcFront implements Front {
     socket.pause();
     socket.unshift(first);
     this.#http.emit('connection', socket);
+    // Otherwise Node's parser reads by itself, and floods of tiny reads are not seen.
+    socket.on('data', () => undefined);
     socket.setTimeout(silentMillisMax);
     socket.resume();
   }
@@ -199,9 +206,25 @@ export class GrpcFront implements Front {
     if (this.#timer !== null || this.#connections.size === 0) return;
     this.#timer = this.#deps.clock.after(tickMillis, () => {
       this.#timer = null;
-      for (const connection of this.#connections) connection.tick(tickMillis);
+      this.#memory.used = 0;
+      for (const connection of this.#connections) {
+        connection.tick(tickMillis);
+        this.#memory.used += connection.heldBytes;
+      }
+      if (this.#memory.used > this.#memory.limit) this.#freeMemory();
       this.#tick();
     });
+  }
+
+  /** Closes the connections that hold the most. */
+  #freeMemory(): void {
+    const memory = this.#memory;
+    for (const connection of [...this.#connections].sort((a, b) => b.heldBytes - a.heldBytes)) {
+      if (memory.used <= memory.limit) return;
+      memory.used -= connection.heldBytes;
+      memory.overflows += 1;
+      connection.cut();
+    }
   }
 }
 
@@ -248,6 +271,10 @@ class GrpcConnection {
   receive(bytes: Uint8Array): void {
     try {
       this.#http2.receive(bytes);
+      if (!this.#http2.wasFlooded) return;
+      // Its client may not read the reason, and would then go on sending.
+      this.#flush();
+      this.cut();
     } catch (error) {
       this.#log.error({ error: (error as Error).stack }, 'a request could not be answered');
       this.#socket.destroy();
@@ -257,6 +284,17 @@ class GrpcConnection {
   tick(elapsedMillis: number): void {
     this.#http2.tick(elapsedMillis);
     this.#calls.tick(elapsedMillis);
+  }
+
+  get heldBytes(): number {
+    return this.#http2.heldBytes;
+  }
+
+  /** Ends it at once, as a flood. */
+  cut(): void {
+    this.#http2.closed();
+    this.#socket.emit('flood');
+    this.#socket.destroy();
   }
 
   leave(): void {

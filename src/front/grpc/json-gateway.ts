@@ -13,6 +13,9 @@ import { foreignPageFault } from '../base/foreign-page.js';
 import type { Api } from './api.js';
 import { fromJson, type Json, type JsonStyle, jsonValues, toJson } from './json-messages.js';
 
+/** A body up to this size is read even if others have used up the memory, bytes. */
+const smallBodyBytes = 16 * 1024;
+
 /** Most bytes of an answer that is put together from parts. */
 const partsBytesMax = 512 * 1024 * 1024;
 
@@ -45,6 +48,8 @@ export interface JsonGatewayDeps {
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest body of a request, bytes. */
   readonly bodyBytesMax: number;
+  /** The memory that is left for all bodies that are not complete yet. */
+  readonly bodies: { bytesLeft: number };
   /** See `foreignPageFault`. */
   readonly hostNames: readonly string[];
 }
@@ -83,10 +88,9 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
     sendError(response, { code: statusCode.unimplemented, message: 'Method Not Allowed' });
     return;
   }
-  const body = await bodyOf(request, deps.bodyBytesMax);
-  if (body === null) {
-    const message = `the request has more than ${deps.bodyBytesMax} bytes`;
-    sendError(response, { code: statusCode.resourceExhausted, message });
+  const body = await bodyOf(request, deps);
+  if (typeof body !== 'string') {
+    sendError(response, { code: statusCode.resourceExhausted, message: body.fault });
     return;
   }
   // The answer may take long, and a stream may be silent. Afterwards the server sets its time limit
@@ -120,13 +124,25 @@ function serve(method: Method, requests: readonly never[], call: JsonCall): void
   ]);
 }
 
-async function bodyOf(request: IncomingMessage, bytesMax: number): Promise<string | null> {
+async function bodyOf(
+  request: IncomingMessage,
+  { bodyBytesMax, bodies }: JsonGatewayDeps,
+): Promise<string | { readonly fault: string }> {
   const parts: Buffer[] = [];
   let length = 0;
-  for await (const part of request as AsyncIterable<Buffer>) {
-    length += part.length;
-    if (length > bytesMax) return null;
-    parts.push(part);
+  try {
+    for await (const part of request as AsyncIterable<Buffer>) {
+      length += part.length;
+      bodies.bytesLeft -= part.length;
+      if (length > bodyBytesMax)
+        return { fault: `the request has more than ${bodyBytesMax} bytes` };
+      if (length > smallBodyBytes && bodies.bytesLeft < 0) {
+        return { fault: 'too many large requests are arriving: try again' };
+      }
+      parts.push(part);
+    }
+  } finally {
+    bodies.bytesLeft += length;
   }
   return Buffer.concat(parts).toString();
 }

@@ -21,6 +21,7 @@ import type { ClientProof } from '../api/transport.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
 import { certifiedProtocol, clientProtocol, clientTls, readIdentity } from './client-encryption.js';
 import { FairQueue } from './fair-queue.js';
+import { Floods } from './floods.js';
 import {
   accessFault,
   type Certificates,
@@ -35,8 +36,12 @@ import { type ZooKeeperService, zooKeeperClientOf, zooKeeperFault } from './zook
 /** Clients in the queue. Each takes a socket and a few kilobytes. */
 const waitingMax = 4096;
 
-/** Connections that have not sent anything. Clients send at once, so the oldest is closed first. */
-const silentMax = 1024;
+/** Connections that have not sent anything. Clients send at once, so the oldest is closed first. It
+ * costs less to keep one than to accept it again. */
+const silentMax = 16_384;
+
+/** The shortest messages, bytes. Inside TLS, it is the keepalive of the native protocol. */
+const messageBytesMin = { plain: 8, inTls: 4 };
 
 /** While clients keep arriving, this many turns may pass without a new handshake. */
 const skippedMax = 7;
@@ -83,6 +88,7 @@ export class ClientAcceptor {
   /** Handshakes in progress: a function that stops counting each, by the address of the client. */
   readonly #handshakes = new Map<string, () => void>();
   readonly #open = new Set<Socket>();
+  readonly #floods: Floods;
   #isClosed = false;
   readonly #identities = new WeakMap<TLSSocket, { clientId: string; hasSecret: boolean }>();
   #isScheduled = false;
@@ -93,6 +99,7 @@ export class ClientAcceptor {
 
   constructor(deps: ClientAcceptorDeps) {
     this.#deps = deps;
+    this.#floods = new Floods(deps.clock);
     const options = {
       ...clientTls,
       ALPNProtocols: [clientProtocol],
@@ -109,6 +116,9 @@ export class ClientAcceptor {
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
     const { certificates, handshakeMillisMax } = deps;
     this.#https = certificates ? createTlsServer(certificates, handshakeMillisMax) : null;
+    for (const server of [this.#tls, this.#https]) {
+      server?.on('secureConnection', (socket) => this.#floods.watch(socket, messageBytesMin.inTls));
+    }
     this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#https?.on('secureConnection', (socket) => {
       this.#handshakes.get(remoteAddressOf(socket))?.();
@@ -120,7 +130,7 @@ export class ClientAcceptor {
 
   /** Opens a further port, for other clients. @throws QuorateError if it is not available */
   listen({ host, port }: Address): Promise<void> {
-    const listener = createListener((socket) => {
+    const listener = createListener({ pauseOnConnect: true }, (socket) => {
       this.#onlyHttp.add(socket);
       this.connected(socket, () => socket.destroy());
     });
@@ -131,14 +141,18 @@ export class ClientAcceptor {
     });
   }
 
-  /** The queue. */
-  usage(): Usage {
+  /** The queue, and floods. */
+  usages(): readonly Usage[] {
     const { size: used } = this.#waiting;
     const overflows = this.#refused;
-    return { name: 'clients-waiting', unit: 'items', used, limit: waitingMax, overflows };
+    const limit = waitingMax;
+    return [
+      { name: 'clients-waiting', unit: 'items', used, limit, overflows },
+      this.#floods.usage(),
+    ];
   }
 
-  /** Takes a new connection. @param leave takes it if it is not from a client */
+  /** Takes a new connection, which is paused. @param leave takes it if it is not from a client */
   connected(socket: Socket, leave: (socket: Socket) => void): void {
     if (this.#isClosed) {
       socket.destroy();
@@ -146,8 +160,11 @@ export class ClientAcceptor {
     }
     const { clock, handshakeMillisMax } = this.#deps;
     const timeout = clock.after(handshakeMillisMax, () => socket.destroy());
+    const delayMillis = this.#floods.delayOf(socket);
+    const delay = delayMillis > 0 ? clock.after(delayMillis, () => socket.resume()) : null;
     const settle = (): void => {
       timeout.cancel();
+      delay?.cancel();
       this.#silent.delete(socket);
     };
     this.#makeSpace();
@@ -161,8 +178,13 @@ export class ClientAcceptor {
       if (protocol === 'tls') this.#enqueue(connection);
       else if (protocol === 'http') this.#acceptHttp(connection.release());
       else if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());
-      else leave(connection.release());
+      else {
+        stopWatching();
+        leave(connection.release());
+      }
     });
+    const stopWatching = this.#floods.watch(socket, messageBytesMin.plain);
+    if (delay === null) socket.resume();
     this.#silent.add(socket);
   }
 

@@ -33,6 +33,8 @@ export function sharePort<Components>(
         accept.call(server, socket);
         socket.resume();
       };
+      // The acceptor decides when a connection is read.
+      Object.assign(server, { pauseOnConnect: true });
       server.removeAllListeners('connection');
       server.on('connection', (socket) => acceptor.connected(socket, leave));
       return listener;

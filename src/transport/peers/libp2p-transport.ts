@@ -281,7 +281,12 @@ class LibP2pTransport implements MeasuredTransport {
 
   usages(): readonly Usage[] {
     const queues = this.#queues.of([...this.#connections.values()]);
-    return [...queues, ...this.#clients.usages(), this.#acceptor.usage(), ...this.#gate.usages()];
+    return [
+      ...queues,
+      ...this.#clients.usages(),
+      ...this.#acceptor.usages(),
+      ...this.#gate.usages(),
+    ];
   }
 
   repeatHandshake(): void {
