@@ -13,7 +13,7 @@ process.on('disconnect', () => process.exit());
 
 if (name === undefined) {
   const listener = createServer((socket) => socket.on('error', () => undefined).resume());
-  listener.listen({ host: '127.0.0.1', backlog: 4096 }, () => {
+  listener.listen({ host: '127.0.0.1', port: 0, backlog: 4096 }, () => {
     process.send?.((listener.address() as AddressInfo).port);
   });
 } else attack(attacks[name] as (typeof attacks)[string]);

@@ -68,7 +68,8 @@ await play(names.length * (60 + 2 * (seconds + warmUpSeconds)) * 1000, async (sc
 async function started(words: readonly (string | number)[]) {
   const program = fileURLToPath(new URL('flood-attacker.ts', import.meta.url));
   const child = fork(program, words.map(String));
-  const [message] = await once(child, 'message');
+  const [message] = await Promise.race([once(child, 'message'), once(child, 'exit')]);
+  if (child.exitCode !== null) throw new Error(`the process for "${words.join(' ')}" has failed`);
   return { child, message: message as string | number };
 }
 
