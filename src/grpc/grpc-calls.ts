@@ -221,7 +221,8 @@ class GrpcCall<R> implements Call<R> {
 export class GrpcCalls {
   readonly #options: GrpcOptions;
   readonly #client: ClientPath;
-  readonly #writer = new ProtobufWriter();
+  /** Null until the first call, because it takes much more memory than the connection. */
+  #writer: ProtobufWriter | null = null;
   /** Open calls with a time limit: when each expires, by the time of `tick`, and its receiver. */
   readonly #deadlines = new Map<
     GrpcCall<never>,
@@ -244,6 +245,7 @@ export class GrpcCalls {
     const path = headerOf(headers, ':path') ?? '';
     const method = this.#options.methodAt(path);
     const type = method?.response as MessageType;
+    this.#writer ??= new ProtobufWriter();
     const call = new GrpcCall<never>(stream, this.#client, type, this.#writer);
     const encoding = headerOf(headers, 'grpc-encoding') ?? 'identity';
     if (method === undefined) call.fail(unknownMethod(path));
@@ -392,7 +394,7 @@ class MessageReader implements RequestReceiver {
     // A small part that stays must not keep all that the socket has read with it.
     const last = this.#parts.at(-1);
     if (last === undefined || bytes.length === 0 || last.length >= copiedBytesMax) return;
-    this.#parts[this.#parts.length - 1] = Uint8Array.from(last);
+    this.#parts[this.#parts.length - 1] = new Uint8Array(last);
   }
 
   get heldBytes(): number {

@@ -42,7 +42,7 @@ const largeBytes = 1024;
 /** Writes frames one after the other. */
 export class FrameWriter {
   #chunks: Uint8Array[] = [];
-  #slab = new Uint8Array(slabBytes);
+  #slab = new Uint8Array(256);
   /** Start of the part of the slab that is not in `#chunks` yet. */
   #start = 0;
   #at = 0;
@@ -87,7 +87,8 @@ export class FrameWriter {
   #reserve(bytes: number): void {
     if (this.#at + bytes <= this.#slab.length) return;
     this.#cut();
-    this.#slab = new Uint8Array(Math.max(slabBytes, bytes));
+    // Slabs begin small, so that an idle connection takes little memory.
+    this.#slab = new Uint8Array(Math.max(Math.min(4 * this.#slab.length, slabBytes), bytes));
     this.#start = 0;
     this.#at = 0;
   }

@@ -20,6 +20,7 @@ import type {
   Term,
 } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
+import { StoredBytes } from './auth/stored-bytes.js';
 import { Alarms } from './cluster/alarms.js';
 import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
@@ -109,7 +110,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly groups: Groups = new Groups(this);
   readonly idempotency: Idempotency = new Idempotency(this);
   readonly znodes: Znodes = new Znodes(this);
-  readonly auth: Auth = new Auth(this.leases, this.znodes.sessions);
+  readonly auth: Auth = new Auth(this.leases, this.znodes.sessions, (name) => this.stored.of(name));
+  readonly stored: StoredBytes = new StoredBytes(this);
   readonly timed: readonly Timed[] = [this.groups, this.idempotency, this.znodes];
   readonly version = new VersionActive();
   timeMillis = 0;
@@ -432,6 +434,7 @@ export class Machine {
     this.#appliedIndex = meta.index;
     this.#appliedTerm = meta.term;
     this.#timeMillis = meta.timeMillis;
+    this.#parts.stored.settle();
   }
 
   #perform(meta: ApplyMeta, command: Command | PutOp, tag: SessionTag | null): Reply {
@@ -440,9 +443,10 @@ export class Machine {
       return { kind: 'putEach', replies, index: meta.index, term: meta.term };
     }
     // Permissions count as they are at the command's place in the log, not when it was sent.
-    const { auth, idempotency } = this.#parts;
+    const { auth, idempotency, stored } = this.#parts;
     const caller = tag === null || auth.state.tokenKey === null ? null : this.callerOf(tag.session);
-    const denial = caller === null ? null : auth.denial(caller, needOf(command));
+    const denial =
+      caller && (auth.denial(caller, needOf(command)) ?? stored.fault(caller.name, command));
     if (denial !== null) return refusedWith(meta, denial);
     const alarm = this.#parts.alarms.fault(command);
     if (alarm !== null) {

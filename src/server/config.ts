@@ -91,6 +91,8 @@ export interface ServerConfig {
   readonly tokenTtl: number;
   /** Cost of new password hashes. Each step doubles the time of a login. @default 10 */
   readonly bcryptCost: number;
+  /** File for the log of changes, refused requests and failed logins. @default null: none */
+  readonly auditLog: string | null;
   /** Time between progress reports for etcd's watches that ask for them. @default 600,000 */
   readonly watchProgressNotifyInterval: number;
   /** The URLs that etcd's MemberList shows. @default none: from `etcdListen` and `advertise` */
@@ -270,6 +272,7 @@ const settings: readonly Setting[] = [
   { name: 'certUsers', fallback: true, read: yesOrNo },
   { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
   { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },
+  { name: 'auditLog', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'watchProgressNotifyInterval', fallback: 600_000, read: whole(100, 86_400_000) },
   { name: 'advertiseClientUrls', fallback: [], read: urls },
   { name: 'advertisePeerUrls', fallback: [], read: urls },

@@ -4,6 +4,7 @@
 
 import type { Meters } from '../base/meters.js';
 import type { Usage } from '../base/usage.js';
+import { Audit } from '../front/base/audit.js';
 import type { Front } from '../front/base/front.js';
 import { ConsoleFront } from '../front/console/console-front.js';
 import type { Timeline } from '../front/console/timeline.js';
@@ -17,13 +18,14 @@ import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
 import { apisOf, hostNamesOf, usesTls } from './http-settings.js';
-import { adminServerOf, createZooKeeperFront, type readSaslUsers } from './zookeeper-settings.js';
+import type { Security } from './security.js';
+import { adminServerOf, createZooKeeperFront } from './zookeeper-settings.js';
 
 export interface FrontsDeps extends BackupSource {
   readonly meters: Meters;
   readonly timeline: Timeline;
   readonly sockets: number;
-  readonly saslUsers: ReturnType<typeof readSaslUsers>;
+  readonly security: Security;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
 }
@@ -33,7 +35,8 @@ export type Fronts = ReturnType<typeof createFronts>;
 
 /** See the head of the file. */
 export function createFronts(config: ServerConfig, deps: FrontsDeps) {
-  const { log, meters, timeline, usages, sockets, saslUsers } = deps;
+  const { log, meters, timeline, usages, sockets } = deps;
+  const { saslUsers, auditFile } = deps.security;
   const { recordBytesMax } = config;
   const hasSecret = config.secret !== null;
   const gate = () => grpc.gate;
@@ -58,6 +61,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const grpc: GrpcFront = new GrpcFront({
     ...shared,
     requestBytesMax: config.maxRequestBytes,
+    audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
     apis: (backend) => [...apisOf(config, backend), adminServerOf(config, zooKeeper, backend)],
     pages: (request, response, client) =>

@@ -5,7 +5,6 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { Meters } from '../base/meters.js';
 import { Rng } from '../base/rng.js';
@@ -22,11 +21,9 @@ import { peerIdOfKey } from '../transport/api/peer-key.js';
 import { createSigner } from '../transport/api/signer.js';
 import type { ClientDialer, ClientStream } from '../transport/api/transport.js';
 import { createClientDialer } from '../transport/clients/client-dialer.js';
-import type { Certificates } from '../transport/clients/http-access.js';
 import { createTransport } from '../transport/peers/libp2p-transport.js';
 import { type Address, hostOf, portOf } from '../wire/bytes/addresses.js';
-import type { ClusterStatus, SecurityStatus } from '../wire/client/client-messages.js';
-import { Expiry } from './auth/expiry.js';
+import type { ClusterStatus } from '../wire/client/client-messages.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
@@ -38,18 +35,17 @@ import { markRanTwice } from './folder/ran-twice.js';
 import { repairFolder, seedsOf } from './folder/repair.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
 import { createFronts, type Fronts } from './fronts.js';
-import { certificatesOf } from './http-settings.js';
 import { LocalDialer } from './local-dialer.js';
-import { exposureFault, exposureWarning, openness, warnOfOpenPeers } from './process/exposure.js';
+import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
 import { checkPort } from './process/port-check.js';
 import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
+import { type Security, securityOf } from './security.js';
 import { stateBounds } from './state-bounds.js';
 import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
 import { tracesOf } from './traces/trace-settings.js';
-import { readSaslUsers } from './zookeeper-settings.js';
 
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
 const ticksPerHeartbeat = 5;
@@ -113,36 +109,28 @@ export async function startServer(
 ): Promise<StartedServer> {
   const timeline = new Timeline(nodeClock);
   const surroundings = { ...around, log: timeline.tee(around.log) };
-  const certificates = await certificatesOf(config, surroundings.log);
-  const saslUsers = readSaslUsers(config);
+  const security = await securityOf(config, surroundings.log);
+  const { auditFile } = security;
   const traces = await tracesOf(config, surroundings.log);
   const meters = new Meters(nodeClock, traces?.tracer);
-  const folder = await openDataFolder(
-    {
-      path: config.data,
-      serverName: config.id,
-      clusterName: config.cluster,
-      scrubBytesPerSecond: config.scrubBytesPerSecond,
-    },
-    { clock: nodeClock, meters, ...surroundings },
-  );
+  const { data: path, id: serverName, cluster: clusterName, scrubBytesPerSecond } = config;
+  const place = { path, serverName, clusterName, scrubBytesPerSecond };
+  const folder = await openDataFolder(place, { clock: nodeClock, meters, ...surroundings });
   const { log } = surroundings;
   const sockets = socketsMax(log);
   const fault = (): string | null => server.fault;
-  let { secretFile, metricsListen } = config;
-  const expiry = certificates && new Expiry(certificates, nodeClock, log);
-  const security = () => securityOf({ ...config, metricsListen }, expiry);
+  let { secretFile } = config;
   const own = { log, server: () => server, secretFile: () => secretFile };
-  const usages = (): readonly Usage[] => server.usages();
-  const fronts = createFronts(config, { ...own, meters, timeline, sockets, saslUsers, usages });
+  const usages = (): readonly Usage[] => [...server.usages(), ...(auditFile?.usages() ?? [])];
+  const fronts = createFronts(config, { ...own, security, meters, timeline, sockets, usages });
   const { http } = fronts;
   const backups = scheduledBackups(config, own);
   const backupAt = backups === null ? undefined : (): number => backups.lastAt;
   const server: Supervisor = new Supervisor({
     peerId: () => peerIdOfKey(folder.identity.privateKey),
     build: (others) => {
-      const reports = { fault, backupAt, security };
-      const given = { ...surroundings, sockets, certificates, expiry, fronts, reports };
+      const reports = { fault, backupAt, security: security.status };
+      const given = { ...surroundings, sockets, security, fronts, reports };
       return new RunningServer(config, folder, others, given);
     },
     setAside: async () => {
@@ -151,6 +139,7 @@ export async function startServer(
     repaired: (fault, giveUp) => repairFolder(fault, { config, folder, log }, giveUp),
     close: async () => {
       backups?.stop();
+      await auditFile?.close();
       await http.close();
       await folder.close();
       await traces?.stop();
@@ -171,33 +160,19 @@ export async function startServer(
   });
   await server.start(surroundings.giveUp);
   backups?.start();
-  const warning = exposureWarning(config);
-  if (warning !== null) log.warn({}, warning);
+  security.warn();
   return Object.assign(server, {
-    serveMetrics: async (address: Address | null) => {
-      // A new secret, or `open`, counts only after a restart.
-      const exposed = exposureFault({ ...config, metricsListen: address });
-      if (exposed !== null) throw new QuorateError('BAD_REQUEST', exposed);
-      await http.listen(address);
-      metricsListen = address;
-    },
+    serveMetrics: (address: Address | null) => security.moveMetrics(http, address),
     useSecretFile: (path: string | null) => {
       secretFile = path;
     },
   });
 }
 
-/** The part of the status that only this process knows. */
-function securityOf(config: ServerConfig, expiry: Expiry | null): SecurityStatus {
-  const open = openness(config);
-  return { ...(open !== null && { open }), ...(expiry && { certificates: expiry.ends() }) };
-}
-
 /** What each run gets, besides the data folder. */
 interface RunSurroundings extends ServerSurroundings {
   readonly sockets: number;
-  readonly certificates: Certificates | null;
-  readonly expiry: Expiry | null;
+  readonly security: Security;
   /** Shared by all runs. */
   readonly fronts: Fronts;
   /** For the status. */
@@ -298,7 +273,7 @@ class RunningServer implements ServerRun {
   }
 
   #network(
-    { sockets: socketsMax, certificates, expiry }: RunSurroundings,
+    { sockets: socketsMax, security: { certificates, expiry } }: RunSurroundings,
     chance: { readonly seed: number; readonly run: string },
   ) {
     const { host, port, advertise, mdns, secret, cluster: clusterName } = this.#config;

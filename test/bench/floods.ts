@@ -4,7 +4,8 @@
  * in both rounds, so the difference is what the server spends on it. The goal is less than a tenth.
  *
  * The arguments name the attacks (all; flood-attacks.ts). CONNECTIONS (10,000) stay silent, or SENDERS
- * (100) send as fast as they can. Each round is measured for SECONDS (6), after WARMUP (3).
+ * (100) send as fast as they can. Each round is measured for SECONDS (5), after WARMUP (3).
+ * That of `silent` takes six times as long, because the server closes such connections after 30 s.
  */
 
 import { type ChildProcess, fork } from 'node:child_process';
@@ -17,14 +18,14 @@ import { cpuSeconds, residentMiB } from './process-cost.js';
 
 const setting = (name: string, fallback: number): number => Number(process.env[name] || fallback);
 const [connections, senders] = [setting('CONNECTIONS', 10_000), setting('SENDERS', 100)];
-const [seconds, warmUpSeconds] = [setting('SECONDS', 6), setting('WARMUP', 3)];
+const [seconds, warmUpSeconds] = [setting('SECONDS', 5), setting('WARMUP', 3)];
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(attacks);
 
 /** Writes in progress. */
 const lanes = 256;
 const value = new Uint8Array(100);
 
-await play(names.length * (60 + 2 * (seconds + warmUpSeconds)) * 1000, async (scene) => {
+await play(names.length * (60 + 12 * (seconds + warmUpSeconds)) * 1000, async (scene) => {
   const unknown = names.find((name) => !Object.hasOwn(attacks, name));
   if (unknown !== undefined) throw new Error(`ONLY: use ${Object.keys(attacks).join(', ')}`);
   const servers = scene.servers();
@@ -44,7 +45,7 @@ await play(names.length * (60 + 2 * (seconds + warmUpSeconds)) * 1000, async (sc
     const attacker = await started([name, listener?.message ?? server.port, count]);
     await setTimeout(1000 * warmUpSeconds);
     const [writesBefore, cpuBefore, start] = [done, cpuSeconds(pids) ?? 0, performance.now()];
-    await Promise.race([load, setTimeout(1000 * seconds)]);
+    await Promise.race([load, setTimeout((name === 'silent' ? 6000 : 1000) * seconds)]);
     const [writes, cpu] = [done - writesBefore, (cpuSeconds(pids) ?? 0) - cpuBefore];
     const rate = (1000 * writes) / (performance.now() - start);
     const [memory = 0] = residentMiB(pids) ?? [];

@@ -51,8 +51,10 @@ test('floods are ended, and then only their host has to wait', () =>
       await once(dial(port, 'ruok', from), 'data');
       return performance.now() - start;
     };
-    const [flooder, other] = await Promise.all([waited('127.0.0.2'), waited('127.0.0.1')]);
-    assert.ok(flooder > 1900 && other < flooder, `${flooder} and ${other} ms`);
+    const last = async (from: string) =>
+      Math.max(...(await Promise.all([1, 2, 3, 4, 5, 6].map(() => waited(from)))));
+    const [flooder, other] = await Promise.all([last('127.0.0.2'), last('127.0.0.1')]);
+    assert.ok(flooder > 1100 && other < flooder, `${flooder} and ${other} ms`);
   }));
 
 test('unfinished requests have a memory limit', async () => {

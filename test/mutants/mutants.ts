@@ -24,6 +24,7 @@ import { gossipMutants } from './gossip-mutants.js';
 import { integrityMutants } from './integrity-mutants.js';
 import { keyMutants } from './key-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
+import { limitMutants } from './limit-mutants.js';
 import { lockMutants } from './lock-mutants.js';
 import { maintenanceMutants } from './maintenance-mutants.js';
 import { membershipMutants } from './membership-mutants.js';
@@ -58,6 +59,7 @@ export const mutants: readonly Mutant[] = [
   ...leaseMutants,
   ...migrationMutants,
   ...maintenanceMutants,
+  ...limitMutants,
   ...lockMutants,
   ...queueMutants,
   ...zooKeeperMutants,

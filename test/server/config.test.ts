@@ -65,6 +65,7 @@ test('nothing said gives the defaults', () => {
     certUsers: true,
     tokenTtl: 300_000,
     bcryptCost: 10,
+    auditLog: null,
     watchProgressNotifyInterval: 600_000,
     advertiseClientUrls: [],
     advertisePeerUrls: [],

@@ -48,7 +48,12 @@ export async function startServer(
   const privateKey = await generatePeerKey();
   const common = { privateKey, host: '127.0.0.1', port: 0, mdns: false, clusterName: 'test' };
   const transport = createTransport(
-    { ...common, handshakeMillisMax, ...options },
+    {
+      ...common,
+      handshakeMillisMax,
+      firstBytesMillisMax: options.handshakeMillisMax ?? handshakeMillisMax,
+      ...options,
+    },
     { clock, log, seed: 1 },
   );
   const owner = new Owner(name);

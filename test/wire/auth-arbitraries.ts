@@ -28,11 +28,14 @@ const hash = fc.string({ maxLength: 60 });
 /** Who makes a request. */
 export const caller = fc.record({ name: line, passwordIndex: counter });
 
+const limits = { requestsPerSecond: counter, storedBytes: counter, watches: counter };
+
 const change: fc.Arbitrary<AuthChange> = fc.oneof(
   fc.record({ kind: is('enable'), tokenKey: key }),
   fc.record({ kind: is('disable') }),
   fc.record({ kind: is('addUser'), user: line, hash: fc.option(hash) }),
   fc.record({ kind: is('deleteUser'), user: line }),
+  fc.record({ kind: is('setLimits'), user: line, limits: fc.record(limits, { requiredKeys: [] }) }),
   fc.record({ kind: is('setPassword'), user: line, hash }),
   fc.record({ kind: is('grantRole', 'revokeRole'), user: line, role: line }),
   fc.record({ kind: is('addRole', 'deleteRole'), role: line }),
@@ -62,6 +65,7 @@ export const authRow: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({ kind: is('role'), name: line }),
   permission.map((one) => ({ kind: 'permission', ...one }) as const),
   fc.record({ kind: is('user'), name: line, hash: fc.option(hash), passwordIndex: counter }),
+  fc.record({ kind: is('userLimits'), ...limits }),
   fc.record({ kind: is('userRole'), name: line }),
   fc.record({ kind: is('caller'), caller }),
 );

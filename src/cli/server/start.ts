@@ -28,14 +28,6 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--metrics-listen <host:port>', 'serve metrics, health and status over HTTP here')
     .option('--etcd-listen <host:port,...>', 'also serve gRPC and JSON here, such as :2379')
     .option('--allow-host <name,...>', 'other names of this server in HTTP requests')
-    .option('--tls', "use TLS with the cluster's own certificates (quorate cert new)")
-    .option('--auto-tls', 'use TLS with a certificate that clients cannot verify')
-    .option('--cert-file <file>', 'certificate for gRPC and JSON over TLS')
-    .option('--key-file <file>', 'private key of this certificate')
-    .option('--trusted-ca-file <file>', 'require client certificates signed by these authorities')
-    .option('--no-cert-users', 'do not take the name in a client certificate as its user')
-    .option('--token-ttl <ms>', 'time until an unused token expires (default: 300000)')
-    .option('--bcrypt-cost <n>', 'cost of password hashes (default: 10)')
     .addOption(listed('--mode <mode>', 'not needed: all protocols are always served', modes))
     .option('--config <file>', 'YAML file with settings')
     .option('-l, --leader', 'create a cluster without searching for one')
@@ -69,8 +61,22 @@ export function addStart(program: Command, ending: Ending): void {
       const { runServer } = await import('../../server/process/run.js');
       ending.code = await runServer(givenFlags(command));
     });
+  addSecurityOptions(start);
   addEtcdOptions(start);
   addZooKeeperOptions(start);
+}
+
+function addSecurityOptions(start: Command): void {
+  start
+    .option('--tls', "use TLS with the cluster's own certificates (quorate cert new)")
+    .option('--auto-tls', 'use TLS with a certificate that clients cannot verify')
+    .option('--cert-file <file>', 'certificate for gRPC and JSON over TLS')
+    .option('--key-file <file>', 'private key of this certificate')
+    .option('--trusted-ca-file <file>', 'require client certificates signed by these authorities')
+    .option('--no-cert-users', 'do not take the name in a client certificate as its user')
+    .option('--token-ttl <ms>', 'time until an unused token expires (default: 300000)')
+    .option('--bcrypt-cost <n>', 'cost of password hashes (default: 10)')
+    .option('--audit-log <file>', 'append who changed what, as lines of JSON');
 }
 
 function addEtcdOptions(start: Command): void {

@@ -31,15 +31,18 @@ type Change = Parameters<Client['changeAuth']>[0];
 type Report = Awaited<ReturnType<Client['auth']>>;
 type Permission = Report['roles'][number]['permissions'][number];
 
+const limitNames = ['requestsPerSecond', 'storedBytes', 'watches'] as const;
+
 /** One call of a command. */
 interface Run {
   readonly context: CommandContext;
-  readonly flags: GlobalOptions & {
-    readonly passwordFile?: string;
-    readonly certificateOnly?: true;
-    readonly prefix?: true;
-    readonly on?: Names['on'];
-  };
+  readonly flags: GlobalOptions &
+    Partial<Record<(typeof limitNames)[number], number>> & {
+      readonly passwordFile?: string;
+      readonly certificateOnly?: true;
+      readonly prefix?: true;
+      readonly on?: Names['on'];
+    };
 }
 
 /** The commands by their words. Each gets its arguments. */
@@ -58,6 +61,14 @@ export const userCommands = {
   'user grant': (run: Run, user = '', role = '') => change(run, { kind: 'grantRole', user, role }),
   'user revoke': (run: Run, user = '', role = '') =>
     change(run, { kind: 'revokeRole', user, role }),
+  'user limit': (run: Run, user = '') => {
+    const given = limitNames.filter((name) => run.flags[name] !== undefined);
+    if (given.length === 0) {
+      throw new UsageError('give --requests-per-second, --stored-bytes or --watches');
+    }
+    const limits = Object.fromEntries(given.map((name) => [name, run.flags[name]]));
+    return change(run, { kind: 'setLimits', user, limits });
+  },
   'user delete': (run: Run, user = '') => change(run, { kind: 'deleteUser', user }),
   'user list': listUsers,
 
@@ -144,10 +155,22 @@ async function enable(run: Run): Promise<void> {
 async function listUsers(run: Run): Promise<void> {
   const { users } = await report(run);
   if (run.context.json) return users.forEach(printJson);
-  const rows = users.map(({ name, hasPassword, roles }) =>
-    [name, hasPassword ? 'password' : 'certificate', roles.join(', ')].map(printable),
-  );
-  print(await table(['USER', 'LOGIN', 'ROLES'], rows));
+  const hasLimits = users.some(({ limits }) => limits !== undefined);
+  const rows = users.map((user) => {
+    const cells = [user.name, user.hasPassword ? 'password' : 'certificate', user.roles.join(', ')];
+    return [...cells.map(printable), ...(hasLimits ? [limitsText(user)] : [])];
+  });
+  print(await table(['USER', 'LOGIN', 'ROLES', ...(hasLimits ? ['LIMITS'] : [])], rows));
+}
+
+function limitsText({ limits, storedBytes }: Report['users'][number]): string {
+  return [
+    limits?.requestsPerSecond && `${limits.requestsPerSecond} requests/s`,
+    limits?.storedBytes && `${storedBytes} of ${limits.storedBytes} bytes`,
+    limits?.watches && `${limits.watches} watches`,
+  ]
+    .filter(Boolean)
+    .join(', ');
 }
 
 async function listRoles(run: Run): Promise<void> {

@@ -5,7 +5,7 @@
 
 import { Argument, type Command, Option } from 'commander';
 import { permissionKinds } from '../../machine/commands/permission-names.js';
-import { examples, readName } from '../base/arguments.js';
+import { examples, readName, readWhole } from '../base/arguments.js';
 import { withClient } from '../base/context.js';
 import type { UserCommands } from './user-commands.js';
 
@@ -39,8 +39,16 @@ function addUser(user: Command): void {
   add(user, 'revoke', 'take a role from a user', ['ann shop'])
     .argument(...name)
     .argument(...role);
+  add(user, 'limit', 'limit what a user may use; 0 removes a limit', [
+    'ann --requests-per-second 500 --stored-bytes 100000000',
+    'ann --watches 0',
+  ])
+    .argument(...name)
+    .option('--requests-per-second <n>', 'requests at each server', readWhole)
+    .option('--stored-bytes <n>', 'size of all data that the user may write', readWhole)
+    .option('--watches <n>', 'open watches and follows at each server', readWhole);
   add(user, 'delete', 'delete a user', ['ann']).argument(...name);
-  add(user, 'list', 'list the users with their roles', ['']);
+  add(user, 'list', 'list the users with their roles and limits', ['']);
 }
 
 function addRole(role: Command): void {

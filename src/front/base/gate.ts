@@ -11,9 +11,11 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { anonymous, type Caller, type Need, root } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import type { Audit } from './audit.js';
 import type { LocalState } from './local-state.js';
 import { type LoginOptions, Logins, type LoginsDeps } from './logins.js';
 import type { ServerSession } from './server-session.js';
+import { UserLimits } from './user-limits.js';
 
 /** With more sessions than this, the idle ones are dropped. */
 const sessionsMax = 1000;
@@ -27,6 +29,9 @@ const noUsers: ErrorInfo = {
   code: 'PERMISSION_DENIED',
   message: 'authentication is off, so a login cannot replace the secret of this cluster',
 };
+
+/** The errors that the audit log shows, also for reads. */
+const forbidding = new Set(['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERMISSION_DENIED']);
 
 /** The error of a login. */
 export const wrongPassword: ErrorInfo = {
@@ -54,9 +59,14 @@ export interface Credentials {
 /** The interfaces of a server. `etcd` and `quorate.v1` are served by gRPC and as JSON. */
 export type Protocol = 'native' | 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metrics';
 
+/** Executes the writes of a client. */
+export type Writer = Pick<ServerSession, 'execute'>;
+
 export interface GateDeps extends LoginsDeps {
   readonly session: ServerSession;
   readonly log: Log;
+  /** @default there is no audit log */
+  readonly audit?: Audit | undefined;
 }
 
 /** See the head of the file. */
@@ -64,6 +74,8 @@ export class Gate {
   readonly replica: ReplicaApi;
   readonly logins: Logins;
   readonly local: LocalState;
+  readonly limits: UserLimits;
+  readonly audit: Audit | undefined;
   readonly #log: Log;
   readonly #session: ServerSession;
   /** By the password index and the name of their callers. */
@@ -74,7 +86,9 @@ export class Gate {
     this.replica = deps.replica;
     this.local = deps.local;
     this.#log = deps.log;
-    this.logins = new Logins(deps, options);
+    this.limits = new UserLimits(deps.replica, deps.clock);
+    this.audit = deps.audit;
+    this.logins = new Logins(deps, deps.audit?.logins(options) ?? options);
     this.#session = deps.session;
     this.#anonymous = deps.session.forCaller(anonymous);
   }
@@ -98,6 +112,21 @@ export class Gate {
     return session;
   }
 
+  /** The same for the writes of a request, which go into the audit log.
+   * @param session @default that of its caller */
+  writerOf(pass: Pass, session = this.sessionOf(pass.caller)): Writer {
+    const { audit } = this;
+    if (audit === undefined) return session;
+    return {
+      execute: (order, answer) => session.execute(order, audit.command(pass, order, answer)),
+    };
+  }
+
+  /** Carries out the request of an operator, who has the permission for it. */
+  operate(pass: Pass, ...[request, answer]: Parameters<ReplicaApi['operate']>): void {
+    this.replica.operate(request, this.audit?.operation(pass, request, answer) ?? answer);
+  }
+
   /**
    * The last word on a request. Every protocol calls this once for each request, before it begins.
    * A write that passes may still be refused by the machine.
@@ -106,7 +135,10 @@ export class Gate {
    * @returns why the request is refused; null: it begins
    */
   decide(pass: Pass, operation: string, denial: ErrorInfo | null): ErrorInfo | null {
-    if (denial === null) return null;
+    // ZooKeeper's clients know no such error. They are slowed down by `UserLimits.delay`.
+    if (denial === null)
+      return pass.protocol === 'zookeeper' ? null : this.limits.admit(pass, operation);
+    if (forbidding.has(denial.code)) this.audit?.refused(pass, operation, pass.need, denial.code);
     const { protocol, caller, host = '' } = pass;
     this.#log.debug({ protocol, operation, user: caller.name, host }, 'a request was refused');
     return denial;
@@ -124,6 +156,8 @@ export class Pass {
   readonly protocol: Protocol;
   /** See `Credentials`. */
   readonly isRoot: boolean;
+  /** What the last check has asked for. */
+  need: Need = 'root';
   readonly #gate: Gate;
   readonly #client: Credentials['client'];
   readonly #token: string | undefined;
@@ -184,7 +218,8 @@ export class Pass {
       if (this.#proved === null) return invalidToken;
     }
     const { caller } = this;
-    return auth.denial(caller, need(caller));
+    this.need = need(caller);
+    return auth.denial(caller, this.need);
   }
 
   /** Whether the request may begin without a look at the newest state of the cluster. */

@@ -18,7 +18,8 @@ import { changeUsers, type UserMeans } from './users.js';
 
 /** What an action works with. */
 export interface Means extends UserMeans {
-  readonly replica: ReplicaApi;
+  /** It acts in the name of the operator. */
+  readonly replica: Pick<ReplicaApi, 'operate'>;
   /** Largest value, bytes. */
   readonly recordBytesMax: number;
   /** Makes a backup. @returns the path at which the page can fetch it */
@@ -47,7 +48,7 @@ function nameOf(args: Args): string {
   throw new QuorateError('BAD_REQUEST', 'name must be the name of a member');
 }
 
-async function done(replica: ReplicaApi, request: OperatorRequest): Promise<string> {
+async function done(replica: Means['replica'], request: OperatorRequest): Promise<string> {
   return (await operate(replica, request, 'done')).message;
 }
 

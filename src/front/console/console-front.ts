@@ -286,7 +286,7 @@ export class ConsoleFront implements Front {
   }
 
   async #act(visit: Visit, name: string): Promise<string> {
-    const { request, replica, visitor } = visit;
+    const { request, visitor } = visit;
     const { mode, log, recordBytesMax } = this.#deps;
     if (mode !== 'write') {
       const message = 'the console is read-only: start the server with --console write';
@@ -301,7 +301,7 @@ export class ConsoleFront implements Front {
     const from = request.socket.remoteAddress;
     log.info({ action: name, from }, 'an operator uses the console');
     const { session, logins } = visitor;
-    const means = { replica, session, logins, recordBytesMax, backup: this.#backup };
+    const means = { replica: visitor, session, logins, recordBytesMax, backup: this.#backup };
     const line = await actions[name as keyof typeof actions](args, means);
     this.#streams.refresh();
     return line;

@@ -52,7 +52,7 @@ export function outcomeOf<T>(call: (answer: (outcome: Outcome<T>) => void) => vo
 
 /** Makes an operator's request, whose reply has this type. */
 export async function operate<Type extends OperatorReply['type']>(
-  replica: ReplicaApi,
+  replica: Pick<ReplicaApi, 'operate'>,
   request: OperatorRequest,
   _type: Type,
 ): Promise<Extract<OperatorReply, { type: Type }>> {

@@ -24,15 +24,15 @@ import {
   permissionKinds,
   rangeOfNames,
 } from '../../machine/commands/permission-names.js';
+import type { Writer } from '../base/gate.js';
 import type { LoginOptions } from '../base/logins.js';
-import type { ServerSession } from '../base/server-session.js';
 import type { Args } from './args.js';
 import { type Answers, charsOf, outcomeOf, storedOf } from './context.js';
 import type { PermissionRow } from './messages.js';
 
 /** What a change works with. */
 export interface UserMeans {
-  readonly session: ServerSession;
+  readonly session: Writer;
   readonly logins: Pick<LoginOptions, 'hash'>;
 }
 

@@ -8,7 +8,8 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { type Credentials, type Gate, Pass } from '../base/gate.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { type Credentials, type Gate, Pass, type Writer } from '../base/gate.js';
 import type { LoginOptions } from '../base/logins.js';
 import type { ServerSession } from '../base/server-session.js';
 import type { Tickets } from './tickets.js';
@@ -42,17 +43,20 @@ export class Visitor {
   }
 
   /** For the writes of an admitted visitor. The machine checks those of a user again. */
-  get session(): ServerSession {
-    if (this.#hasTicket) return this.#door.session;
-    const pass = new Pass(this.#door.gate, 'console', this.#credentials);
-    pass.denial(root);
-    return this.#door.gate.sessionOf(pass.caller);
+  get session(): Writer {
+    const { gate, session } = this.#door;
+    return gate.writerOf(this.#pass(), this.#hasTicket ? session : undefined);
   }
 
   /** Hashes the passwords that the visitor sets. */
   get logins(): LoginOptions {
     return this.#door.gate.logins.options;
   }
+
+  /** See `Gate.operate`. */
+  readonly operate: ReplicaApi['operate'] = (...words) => {
+    this.#door.gate.operate(this.#pass(), ...words);
+  };
 
   /** Why the visitor may not use the console; null: they may. The message tells the page what is
    * needed: a `link`, a `login`, or the role `root`. */
@@ -70,15 +74,7 @@ export class Visitor {
 
   /** The same for a new request. See `Gate.decide`. */
   decide(operation: string): QuorateError | null {
-    const { client, token } = this.#credentials;
-    const { gate } = this.#door;
-    const pass = new Pass(gate, 'console', {
-      client: { ...client, isRoot: this.#hasTicket },
-      token,
-    });
-    // This finds the user of the token.
-    pass.denial(root);
-    const refusal = gate.decide(pass, operation, this.denial());
+    const refusal = this.#door.gate.decide(this.#pass(), operation, this.denial());
     return refusal && new QuorateError(refusal.code, refusal.message);
   }
 
@@ -91,6 +87,15 @@ export class Visitor {
   /** Resolves when the visitor may see data, or when no leader has answered in time. */
   async untilCaughtUp(): Promise<void> {
     if (!this.maySeeData) await new Promise((done) => this.#door.gate.local.catchUp(done));
+  }
+
+  #pass(): Pass {
+    const { client, token } = this.#credentials;
+    const credentials = { client: { ...client, isRoot: this.#hasTicket }, token };
+    const pass = new Pass(this.#door.gate, 'console', credentials);
+    // This finds the user of the token.
+    pass.denial(root);
+    return pass;
   }
 
   get #hasTicket(): boolean {

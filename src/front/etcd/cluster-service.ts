@@ -18,6 +18,7 @@ import {
 } from '../../wire/bytes/addresses.js';
 import type { MemberStatus } from '../../wire/client/client-messages.js';
 import { statusFor } from '../grpc/api.js';
+import { passOf } from '../grpc/guarded-calls.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import {
@@ -160,7 +161,7 @@ function remove(context: EtcdContext, id: number | bigint, call: ListCall): void
     if (removed.member === null) return answer();
     // As in etcd, any number of voters may remain, as long as a majority of them answers.
     const name = String(removed.member.memberId);
-    context.replica.operate({ type: 'removeMember', name, force: true }, (outcome) => {
+    context.gate.operate(passOf(call), { type: 'removeMember', name, force: true }, (outcome) => {
       if (outcome.ok) answer();
       else if (outcome.error.code === 'NOT_FOUND') call.fail(etcdErrors.memberNotFound);
       else if (outcome.error.code === 'CHANGE_REFUSED') call.fail(etcdErrors.notEnoughStarted);

@@ -8,6 +8,7 @@ import { type Call, type Service, serverStreaming, unary } from '../../grpc/meth
 import type { ValueOf, Writable } from '../../grpc/protobuf.js';
 import type { Alarm } from '../../machine/commands/cluster-commands.js';
 import { replyOf } from '../grpc/api.js';
+import { passOf } from '../grpc/guarded-calls.js';
 import { isLearner, memberWith } from './cluster-service.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';
@@ -77,7 +78,11 @@ export function maintenanceService(context: EtcdContext): Service {
       const target = memberWith(listedMembers(replica, options), targetID)?.member;
       if (target?.role !== 'voter') throw new GrpcFailure(etcdErrors.badTransferee);
       const answer = orFail(call, () => call.reply({}));
-      replica.operate({ type: 'transferLeader', to: String(target.memberId) }, answer);
+      context.gate.operate(
+        passOf(call),
+        { type: 'transferLeader', to: String(target.memberId) },
+        answer,
+      );
     }),
 
     Downgrade: unary(DowngradeRequest, HeaderOnly, ({ action }, call) => {

@@ -15,7 +15,7 @@ import type { Writable } from '../../grpc/protobuf.js';
 import { type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
-import { denialOf } from '../grpc/guarded-calls.js';
+import { denialOf, passOf } from '../grpc/guarded-calls.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import {
@@ -245,10 +245,10 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const range = keyRange(key, Uint8Array.from(request.range_end));
     const need = [toRead(range)];
     const denial = denialOf(this.#call, need);
-    if (denial !== null) {
-      refuse(reasonOf(denial));
-      return;
-    }
+    const [{ gate }, pass] = [this.#context, passOf(this.#call)];
+    if (denial !== null) return refuse(reasonOf(gate.decide(pass, 'Watch', denial) ?? denial));
+    const excess = gate.limits.watchFault(pass, this.#watches);
+    if (excess !== null) return refuse(`quorate: ${excess.message}`);
     const startRevision = request.start_revision > 0 ? request.start_revision : revision + 1;
     const [noPuts, noDeletes] = [request.filters.includes(0), request.filters.includes(1)];
     if (range.end === range.key) {

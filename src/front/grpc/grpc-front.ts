@@ -20,6 +20,7 @@ import type { HeaderList } from '../../http2/hpack.js';
 import { Http2Connection, preface, type RequestReceiver } from '../../http2/http2-connection.js';
 import type { Http2Stream } from '../../http2/http2-stream.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import type { Audit } from '../base/audit.js';
 import type { Front } from '../base/front.js';
 import { Gate } from '../base/gate.js';
 import { LocalState } from '../base/local-state.js';
@@ -37,6 +38,9 @@ const silentMillisMax = 30_000;
 /** While more bytes wait for a client, we do not read from it. */
 const unreadBytesMax = 1024 * 1024;
 
+/** After a read with more new calls, a connection waits for the next turn. */
+const callsPerReadMax = 512;
+
 /** The memory for open requests of HTTP/2, and again for unfinished bodies of JSON, bytes. */
 const heldBytesDefault = 256 * 1024 * 1024;
 
@@ -51,6 +55,8 @@ export interface GrpcFrontDeps {
   /** Creates the APIs for a replica. */
   readonly apis: (backend: Backend) => readonly Api[];
   readonly logins: LoginOptions;
+  /** @default there is no audit log */
+  readonly audit?: Audit | undefined;
   /** See `foreignPageFault`. */
   readonly hostNames: readonly string[];
   /** @default calls are not counted */
@@ -79,12 +85,16 @@ export class GrpcFront implements Front {
   readonly #deps: GrpcFrontDeps;
   readonly #options: GrpcOptions;
   readonly #connections = new Set<GrpcConnection>();
+  /** Those with open calls, or with new bytes. The others need no tick. */
+  readonly #active = new Set<GrpcConnection>();
+  /** The sum of all ticks, milliseconds. */
+  #nowMillis = 0;
   readonly #http: Server;
   /** The HTTP/1.1 connections. */
   readonly #sockets = new Map<Socket, ClientPath>();
   #served: Served | null = null;
   #timer: Timer | null = null;
-  /** The memory of open requests at the last tick. */
+  /** The memory of open requests: as at the last tick, and what has come since. */
   readonly #memory: { used: number; readonly limit: number; overflows: number };
 
   constructor(deps: GrpcFrontDeps) {
@@ -129,11 +139,11 @@ export class GrpcFront implements Front {
   }
 
   serve(replica: ReplicaApi): void {
-    const { clock, log, logins } = this.#deps;
+    const { clock, log, logins, audit } = this.#deps;
     const session = new ServerSession(replica, clock);
     const local = new LocalState(replica, session, clock);
     const parts = { replica, clock, session, local };
-    const backend = { ...parts, gate: new Gate({ ...parts, log }, logins) };
+    const backend = { ...parts, gate: new Gate({ ...parts, log, audit }, logins) };
     // Scripts that start etcd wait for these words.
     local.start(() => log.info({}, 'ready to serve client requests'));
     const apis = this.#deps.apis(backend);
@@ -158,6 +168,7 @@ export class GrpcFront implements Front {
     this.#timer = null;
     for (const connection of this.#connections) connection.leave();
     this.#connections.clear();
+    this.#active.clear();
     for (const socket of this.#sockets.keys()) socket.destroy();
   }
 
@@ -198,7 +209,18 @@ export class GrpcFront implements Front {
     const connection = new GrpcConnection(socket, this.#deps, new GrpcCalls(this.#options, client));
     this.#connections.add(connection);
     socket.once('close', () => this.#connections.delete(connection));
-    connection.receive(first);
+    const receive = (bytes: Uint8Array): void => {
+      if (connection.isIdle) {
+        connection.advance(this.#nowMillis);
+        this.#active.add(connection);
+      }
+      const before = connection.heldBytes;
+      connection.receive(bytes);
+      this.#memory.used += connection.heldBytes - before;
+      if (this.#memory.used > this.#memory.limit) this.#freeMemory();
+    };
+    socket.on('data', receive);
+    receive(first);
     this.#tick();
   }
 
@@ -207,11 +229,12 @@ export class GrpcFront implements Front {
     this.#timer = this.#deps.clock.after(tickMillis, () => {
       this.#timer = null;
       this.#memory.used = 0;
-      for (const connection of this.#connections) {
-        connection.tick(tickMillis);
+      this.#nowMillis += tickMillis;
+      for (const connection of this.#active) {
+        connection.advance(this.#nowMillis);
+        if (connection.isIdle) this.#active.delete(connection);
         this.#memory.used += connection.heldBytes;
       }
-      if (this.#memory.used > this.#memory.limit) this.#freeMemory();
       this.#tick();
     });
   }
@@ -219,7 +242,9 @@ export class GrpcFront implements Front {
   /** Closes the connections that hold the most. */
   #freeMemory(): void {
     const memory = this.#memory;
-    for (const connection of [...this.#connections].sort((a, b) => b.heldBytes - a.heldBytes)) {
+    // Calls may have ended since the last tick.
+    memory.used = [...this.#active].reduce((sum, { heldBytes }) => sum + heldBytes, 0);
+    for (const connection of [...this.#active].sort((a, b) => b.heldBytes - a.heldBytes)) {
       if (memory.used <= memory.limit) return;
       memory.used -= connection.heldBytes;
       memory.overflows += 1;
@@ -244,13 +269,16 @@ function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {
 class GrpcConnection {
   readonly #socket: Socket;
   readonly #log: Log;
+  readonly #clock: Clock;
   readonly #http2: Http2Connection;
   readonly #calls: GrpcCalls;
   #willFlush = false;
+  #nowMillis = 0;
 
   constructor(socket: Socket, { clock, log }: GrpcFrontDeps, calls: GrpcCalls) {
     this.#socket = socket;
     this.#log = log;
+    this.#clock = clock;
     this.#calls = calls;
     this.#http2 = new Http2Connection({
       request: (stream, headers, isLast) => this.#request(stream, headers, isLast),
@@ -261,7 +289,6 @@ class GrpcConnection {
       },
     });
     socket.setNoDelay(true);
-    socket.on('data', (bytes) => this.receive(bytes));
     socket.on('drain', this.#flush);
     socket.on('error', () => undefined);
     socket.on('close', () => this.#http2.closed());
@@ -270,18 +297,27 @@ class GrpcConnection {
   /** An error in our code ends only the connection, not the server. */
   receive(bytes: Uint8Array): void {
     try {
+      const { streamCount, heldBytes } = this.#http2;
       this.#http2.receive(bytes);
-      if (!this.#http2.wasFlooded) return;
-      // Its client may not read the reason, and would then go on sending.
-      this.#flush();
-      this.cut();
+      if (this.#http2.wasFlooded) {
+        // Its client may not read the reason, and would then go on sending.
+        this.#flush();
+        this.cut(heldBytes);
+      } else if (this.#http2.streamCount - streamCount > callsPerReadMax) this.#yield();
     } catch (error) {
       this.#log.error({ error: (error as Error).stack }, 'a request could not be answered');
       this.#socket.destroy();
     }
   }
 
-  tick(elapsedMillis: number): void {
+  get isIdle(): boolean {
+    return this.#http2.streamCount === 0;
+  }
+
+  advance(nowMillis: number): void {
+    const elapsedMillis = nowMillis - this.#nowMillis;
+    if (elapsedMillis === 0) return;
+    this.#nowMillis = nowMillis;
     this.#http2.tick(elapsedMillis);
     this.#calls.tick(elapsedMillis);
   }
@@ -291,9 +327,9 @@ class GrpcConnection {
   }
 
   /** Ends it at once, as a flood. */
-  cut(): void {
+  cut(heldBytes = this.heldBytes): void {
     this.#http2.closed();
-    this.#socket.emit('flood');
+    this.#socket.emit('flood', heldBytes);
     this.#socket.destroy();
   }
 
@@ -301,6 +337,15 @@ class GrpcConnection {
     this.#http2.leave();
     this.#http2.closed();
     this.#flush();
+  }
+
+  /** Lets other connections go first. Node would read up to 2 MiB in one turn. */
+  #yield(): void {
+    this.#socket.pause();
+    this.#clock.afterTurn(() => {
+      if (this.#socket.writableLength <= unreadBytesMax) this.#socket.resume();
+      else this.#socket.once('drain', () => this.#socket.resume());
+    });
   }
 
   #request(stream: Http2Stream, headers: HeaderList, isLast: boolean): RequestReceiver {

@@ -13,8 +13,7 @@ import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, MessageReceiver, Method, Service } from '../../grpc/methods.js';
 import type { Fields, MessageOf, MessageType } from '../../grpc/protobuf.js';
 import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
-import { type Gate, Pass, type Protocol } from '../base/gate.js';
-import type { ServerSession } from '../base/server-session.js';
+import { type Gate, Pass, type Protocol, type Writer } from '../base/gate.js';
 
 /** What a request needs. It may throw GrpcFailure. */
 type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Need;
@@ -64,7 +63,7 @@ export function guarded(
 }
 
 /** The session for the writes of a call. Do not keep it. */
-export function sessionOf<R>(call: Call<R>): ServerSession {
+export function sessionOf<R>(call: Call<R>): Writer {
   assert(call instanceof GuardedCall, 'only a method with a check of permissions writes');
   return call.session();
 }
@@ -78,8 +77,13 @@ export function checkWhileWaiting<R>(call: Call<R>): void {
 
 /** Why the caller of a call may not do something now; null: they may. */
 export function denialOf<R>(call: Call<R>, need: Need): ErrorInfo | null {
+  return passOf(call).denial(() => need);
+}
+
+/** The access of a call. */
+export function passOf<R>(call: Call<R>): Pass {
   assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
-  return call.pass.denial(() => need);
+  return call.pass;
 }
 
 function needsRoot(): Need {
@@ -132,7 +136,25 @@ class GuardedCall implements Call<never> {
   handle(request: never, handle: (request: never, call: Call<never>) => void, isLong: boolean) {
     if (isLong) this.#checkAtChanges();
     this.#call.onCancelled(() => this.#cancelled());
-    this.#admit(request, () => handle(request, this));
+    this.#admit(request, () => {
+      const fault = isLong ? this.#watchFault() : null;
+      if (fault === null) handle(request, this);
+      else this.#end(this.#guard.errorOf(fault));
+    });
+  }
+
+  /** A call with many answers counts as a watch. */
+  #watchFault(): ErrorInfo | null {
+    const call = this.#call;
+    let size = 0;
+    const own = {
+      get size(): number {
+        return call.isOver ? 0 : size;
+      },
+    };
+    const fault = this.#guard.gate.limits.watchFault(this.pass, own);
+    size = 1;
+    return fault;
   }
 
   /** Serves a call with many requests. */
@@ -164,9 +186,9 @@ class GuardedCall implements Call<never> {
     };
   }
 
-  session(): ServerSession {
+  session(): Writer {
     this.#hasWritten = true;
-    return this.#guard.gate.sessionOf(this.pass.caller);
+    return this.#guard.gate.writerOf(this.pass);
   }
 
   checkWhileWaiting(): void {

@@ -21,10 +21,11 @@ import {
 } from '../../machine/commands/auth-commands.js';
 import { needOf, prefixed, toConsume } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
-import type { AppliedEntry, Outcome } from '../../replica/api.js';
+import type { AppliedEntry, Outcome, ReplicaApi } from '../../replica/api.js';
 import type { ClientRequest, Login } from '../../wire/client/client-messages.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { type Credentials, type Gate, Pass } from '../base/gate.js';
+import type { OpenWatches } from '../base/user-limits.js';
 
 /** These have no effect without other requests. */
 type Notice = 'login' | 'seen' | 'credit' | 'cancel';
@@ -174,9 +175,18 @@ export class NativeAccess {
     return this.#gate.decide(this.#pass, operation, denial);
   }
 
+  /** See `Gate.operate`. */
+  readonly operate: ReplicaApi['operate'] = (...words) => this.#gate.operate(this.#pass, ...words);
+
+  /** See `UserLimits.watchFault`. */
+  watchFault(own: OpenWatches): ErrorInfo | null {
+    return this.#gate.limits.watchFault(this.#pass, own);
+  }
+
   /** Executes a command that has passed `denial`. @param bytes its encoding */
-  execute(command: Command, bytes: Uint8Array, answer: (outcome: Executed) => void): void {
-    const { replica } = this.#gate;
+  execute(command: Command, bytes: Uint8Array, done: (outcome: Executed) => void): void {
+    const { replica, audit } = this.#gate;
+    const answer = audit?.command(this.#pass, command, done) ?? done;
     if (this.isRoot) return replica.execute(bytes, answer);
     const { caller } = this.#pass;
     // Also while authentication is off here: it may be on when the commands are applied.

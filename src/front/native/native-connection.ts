@@ -320,7 +320,6 @@ export class NativeConnection {
   }
 
   #perform(request: Exclude<Checked, { readonly type: Standing }>) {
-    const { replica } = this.#deps;
     switch (request.type) {
       case 'read':
       case 'tail':
@@ -338,7 +337,7 @@ export class NativeConnection {
       default: {
         const { id, ...question } = request;
         this.#inflight += 1;
-        replica.operate(question, (outcome) => this.#operated(id, outcome));
+        this.#deps.access.operate(question, (outcome) => this.#operated(id, outcome));
       }
     }
   }
@@ -409,7 +408,9 @@ export class NativeConnection {
 
   #follow(request: FollowRequest): void {
     const { follows } = this.#deps.limits;
-    if (follows.admits(this.#follows.size)) this.#follows.begin(request);
+    const excess = this.#deps.access.watchFault(this.#follows);
+    if (excess !== null) this.#refuse(request.id, excess);
+    else if (follows.admits(this.#follows.size)) this.#follows.begin(request);
     else this.#oneTooMany(request.id, 'follows', follows.most);
   }
 
@@ -417,7 +418,7 @@ export class NativeConnection {
     const { id } = request;
     const { watches } = this.#deps.limits;
     if (!watches.admits(this.#watches.size)) return this.#oneTooMany(id, 'watches', watches.most);
-    const error = this.#watches.watch(id, request);
+    const error = this.#deps.access.watchFault(this.#watches) ?? this.#watches.watch(id, request);
     if (error !== null) this.#refuse(id, error);
   }
 

@@ -50,7 +50,8 @@ export function performRead(
       return replica.groups(request.stream, consistency, groups);
     }
     case 'auth': {
-      const report = () => authReport(replica.auth?.state as AuthState);
+      const report = () =>
+        authReport(replica.auth?.state as AuthState, replica.auth?.storedBytesOf);
       const users = answer<KeysRead>(() => ({ type: 'auth', id, report: report() }));
       return replica.readKeys(noKeys, consistency, users);
     }

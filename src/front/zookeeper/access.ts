@@ -9,9 +9,18 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { decodeUtf8 } from '../../base/utf8.js';
-import { anonymous, type Caller, named, toRead } from '../../machine/commands/auth-commands.js';
+import {
+  anonymous,
+  type Caller,
+  named,
+  toRead,
+  toWrite,
+} from '../../machine/commands/auth-commands.js';
+import type { ZnodeRequest } from '../../machine/commands/znode-commands.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
+import { znodeTarget } from '../base/audit.js';
 import { type Gate, Pass } from '../base/gate.js';
+import type { OpenWatches } from '../base/user-limits.js';
 import type { Proof } from './requests.js';
 import type { ZooKeeperClient } from './zookeeper-ports.js';
 
@@ -51,6 +60,34 @@ export class ZooKeeperAccess {
   /** See `Gate.decide`. The permission for a node is checked when the request has its turn. */
   decide(operation: string): ErrorInfo | null {
     return this.#gate.decide(this.#pass, operation, null);
+  }
+
+  /** See `UserLimits.delay`. */
+  delay(): number {
+    return this.#gate.limits.delay(this.#pass);
+  }
+
+  /** Whether the user may add one more to these watches. */
+  mayWatch(own: OpenWatches): boolean {
+    return this.#gate.limits.watchFault(this.#pass, own) === null;
+  }
+
+  /** Returns the function that puts the result of a request into the audit log; undefined: it is
+   * no change, or there is no such log. */
+  audited(operation: string, request: ZnodeRequest): ((result: string) => void) | undefined {
+    const { audit } = this.#gate;
+    if (audit === undefined) return undefined;
+    const ops = request.op === 'multi' ? request.ops : [request];
+    const paths = ops.flatMap((op) => ('path' in op && op.op !== 'check' ? [op.path] : []));
+    if (paths.length === 0) return undefined;
+    // The client may log in as another user before the result comes.
+    const { protocol, host, caller, isRoot } = this.#pass;
+    const actor = { protocol, host, caller, isRoot };
+    return (result) => {
+      const need = () => paths.map((path) => toWrite(named('znodes', path)));
+      if (result === 'noAuth') audit.refused(actor, operation, need(), result);
+      else audit.record(actor, operation, paths.map(znodeTarget), result);
+    };
   }
 
   /** See `Pass.claim`. */

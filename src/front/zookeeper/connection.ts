@@ -122,6 +122,8 @@ interface Open {
   readonly cameAt: number;
   readonly meter: RequestMeter;
   readonly begun: Begun;
+  /** See `ZooKeeperAccess.audited`. */
+  readonly audited: ((result: string) => void) | undefined;
 }
 
 /** `ending`: no more requests are read, and it closes after the last reply. */
@@ -166,6 +168,8 @@ export class Connection implements Reader, Renewed {
   #isPaused = false;
   /** A password is being checked. Later requests must wait for their user. */
   #isLoggingIn = false;
+  /** Its user has sent too many requests. */
+  #isDelayed = false;
 
   constructor(
     socket: ByteSocket,
@@ -260,7 +264,8 @@ export class Connection implements Reader, Renewed {
       return this.close('its session has ended or moved');
     }
     try {
-      const { xid, request, cameAt, meter, begun } = this.#shift();
+      const { xid, request, cameAt, meter, begun, audited } = this.#shift();
+      audited?.(errorName(error) ?? 'ok');
       const write = request as Write;
       this.#openWrites -= 1;
       writeWritten(this.out, write, { xid, zxid: this.host.book.zxid, error, nodes });
@@ -319,7 +324,7 @@ export class Connection implements Reader, Renewed {
   #mayRead(): boolean {
     const phase = this.#phase;
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
-    if (this.#isLoggingIn) return false;
+    if (this.#isLoggingIn || this.#isDelayed) return false;
     if (this.#open.length >= openMax || this.#openBytes >= openBytesMax) return false;
     // This read can take long and still have a short reply. Many would block the machine.
     if (this.#open.last()?.request.kind === 'ephemerals') return false;
@@ -392,7 +397,10 @@ export class Connection implements Reader, Renewed {
     const isLast = error === zkError.authFailed || error === zkError.unimplemented;
     if (isLast || code === opCode.closeSession) this.#phase = 'ending';
     const meter = this.host.meterOf(operation);
-    const open = { xid, request, bytes, cameAt, meter, begun: meter.begin() };
+    const audited =
+      request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
+    const open = { xid, request, bytes, cameAt, meter, begun: meter.begin(), audited };
+    this.#delay(this.access.delay());
     if (request.kind !== 'write' && this.#open.length === 0) {
       this.#answer(open, request);
       // In read-only mode, a proof is no write.
@@ -408,6 +416,16 @@ export class Connection implements Reader, Renewed {
       this.#submit(request.request, bytes);
     }
     return true;
+  }
+
+  /** Reads no further request for this time, milliseconds. */
+  #delay(millis: number): void {
+    if (millis === 0) return;
+    this.#isDelayed = true;
+    this.host.deps.clock.after(millis, () => {
+      this.#isDelayed = false;
+      this.work();
+    });
   }
 
   /** Calls `then` when the password is checked. @returns false: the proof has none to check */
@@ -516,6 +534,8 @@ export class Connection implements Reader, Renewed {
     this.#phase = 'closed';
     const { deps, watches } = this.host;
     deps.log.debug({ client: this.client.remoteAddress, reason }, 'ZooKeeper client gone');
+    // These writes may still be applied.
+    for (let at = 0; at < this.#open.length; at++) this.#open.at(at)?.audited?.('unknown');
     watches.removeAll(this);
     this.host.closed(this);
     this.#account();

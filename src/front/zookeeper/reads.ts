@@ -83,6 +83,7 @@ function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkErro
   // Recipes that create a path ask whether the root exists.
   const isForAll = code === opCode.exists && path === '/' && reader.access.isLoggedIn;
   if (!isForAll && !reader.access.mayRead(path || '/')) return zkError.noAuth;
+  if (watches && !mayWatch(reader, path)) return zkError.quotaExceeded;
   // ZooKeeper has its root under both names.
   const node = book.tree.find(path || '/');
   if (node === undefined) {
@@ -96,6 +97,10 @@ function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkErro
   const isData = code === opCode.getData || code === opCode.exists;
   if (watches) all.add(reader, path, isData ? watchKind.data : watchKind.children);
   return node;
+}
+
+function mayWatch({ watched, access }: Reader, path: string): boolean {
+  return watched.has(path) || access.mayWatch(watched);
 }
 
 function writeNode(reader: Reader, code: number, node: Znode): void {
@@ -157,6 +162,8 @@ function setWatches(reader: Reader, request: SetWatches): void {
       return node[field] > request.zxid ? type : null;
     };
   };
+  // From now on they count. They cannot be refused, because clients ignore this answer.
+  reader.access.mayWatch(reader.watched);
   restore(request.data, watchKind.data, since('mzxid', dataChanged));
   restore(request.exists, watchKind.data, (node) => (node === undefined ? null : created));
   restore(request.children, watchKind.children, since('pzxid', childrenChanged));
@@ -179,6 +186,7 @@ function changeWatch(reader: Reader, { code, path, type }: Read & { kind: 'watch
   const kinds = (code === opCode.addWatch ? kindByMode : kindsByType)[type] ?? 0;
   if (kinds === 0) return zkError.marshalling;
   if (code === opCode.addWatch && !reader.access.mayRead(path)) return zkError.noAuth;
+  if (code === opCode.addWatch && !mayWatch(reader, path)) return zkError.quotaExceeded;
   if (code === opCode.addWatch) watches.add(reader, path, kinds);
   else if ((watches.kindsOf(reader, path) & kinds) === 0) return zkError.noWatcher;
   else if (code === opCode.removeWatches) watches.remove(reader, path, kinds);

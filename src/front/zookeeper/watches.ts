@@ -32,7 +32,7 @@ const watchCost = 300;
 /** A connection, as its watches see it. */
 export interface Watcher {
   readonly identities: readonly Identity[];
-  readonly access: Pick<ZooKeeperAccess, 'mayRead' | 'isLoggedIn'>;
+  readonly access: Pick<ZooKeeperAccess, 'mayRead' | 'mayWatch' | 'isLoggedIn'>;
   /** Its watched paths, and their estimated memory in bytes. Only `Watches` changes them. */
   readonly watched: Set<string>;
   watchBytes: number;

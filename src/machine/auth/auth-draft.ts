@@ -13,6 +13,7 @@ import {
   type AuthFault,
   type AuthState,
   isValidRange,
+  type Limits,
   type NameRange,
   type Permission,
   root,
@@ -32,6 +33,7 @@ export class AuthDraft implements AuthState {
   tokenKey: Uint8Array | null;
   revision: number;
   readonly users: Tree<User>;
+  readonly limits: Tree<Limits>;
   readonly roles: Tree<readonly Permission[]>;
   /** Estimated memory. */
   bytes: number;
@@ -41,6 +43,7 @@ export class AuthDraft implements AuthState {
     this.tokenKey = from?.tokenKey ?? null;
     this.revision = from?.revision ?? 1;
     this.users = from?.users.clone() ?? new sortedBTree.default();
+    this.limits = from?.limits.clone() ?? new sortedBTree.default();
     this.roles = from?.roles.clone() ?? new sortedBTree.default();
     this.bytes = from?.bytes ?? 0;
   }
@@ -50,6 +53,18 @@ export class AuthDraft implements AuthState {
     this.bytes += userBytes(name, user) - userBytes(name, this.users.get(name));
     if (user === undefined) this.users.delete(name);
     else this.users.set(name, user);
+  }
+
+  /** Changes some limits of a user. @param changes null: removes all */
+  setLimits(name: string, changes: Partial<Limits> | null): void {
+    const old = changes && this.limits.get(name);
+    const limits: Limits = {
+      requestsPerSecond: changes?.requestsPerSecond ?? old?.requestsPerSecond ?? 0,
+      storedBytes: changes?.storedBytes ?? old?.storedBytes ?? 0,
+      watches: changes?.watches ?? old?.watches ?? 0,
+    };
+    if (Object.values(limits).some((limit) => limit > 0)) this.limits.set(name, limits);
+    else this.limits.delete(name);
   }
 
   /** Sets the permissions of a role, or deletes it. */
@@ -107,7 +122,7 @@ export class AuthDraft implements AuthState {
   }
 
   #changeUser(
-    change: Change<'deleteUser' | 'setPassword' | 'grantRole' | 'revokeRole'>,
+    change: Change<'deleteUser' | 'setPassword' | 'grantRole' | 'revokeRole' | 'setLimits'>,
     index: Index,
   ): AuthFault | null {
     const user = this.users.get(change.user);
@@ -115,6 +130,10 @@ export class AuthDraft implements AuthState {
     switch (change.kind) {
       case 'deleteUser':
         this.setUser(change.user, undefined);
+        this.setLimits(change.user, null);
+        break;
+      case 'setLimits':
+        this.setLimits(change.user, change.limits);
         break;
       case 'setPassword': {
         const hash = user.hash === null ? null : change.hash;

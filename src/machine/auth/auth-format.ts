@@ -28,6 +28,7 @@ import {
   authNameBytesMax,
   type Caller,
   type ChangeAuth,
+  type Limits,
   type NameRange,
   type Permission,
   permissionKeyBytesMax,
@@ -45,6 +46,8 @@ const permission: Fields<Permission> = {
   ...range,
 };
 
+const limits: Fields<Limits> = { requestsPerSecond: u64, storedBytes: u64, watches: u64 };
+
 /** Who makes a request. */
 export const caller = record<Caller>({ name, passwordIndex: u64 });
 
@@ -56,7 +59,15 @@ function all<T>(of: Format<T>): Format<readonly T[]> {
 /** Users and roles for an operator. */
 export const authReportFormat = record<AuthReport>({
   isEnabled: flag,
-  users: all(record({ name, hasPassword: flag, roles: all(name) })),
+  users: all(
+    record({
+      name,
+      hasPassword: flag,
+      roles: all(name),
+      limits: maybe(record(limits)),
+      storedBytes: maybe(u64),
+    }),
+  ),
   roles: all(record({ name, permissions: all(record(permission)) })),
 });
 
@@ -72,6 +83,17 @@ const changes: Variants<AuthChange, 'kind'> = {
   deleteRole: { code: 9, body: record({ role: name }) },
   grantPermission: { code: 10, body: record({ role: name, permission: record(permission) }) },
   revokePermission: { code: 11, body: record({ role: name, range: record(range) }) },
+  setLimits: {
+    code: 12,
+    body: record({
+      user: name,
+      limits: record({
+        requestsPerSecond: maybe(u64),
+        storedBytes: maybe(u64),
+        watches: maybe(u64),
+      }),
+    }),
+  },
 };
 
 const adding: readonly AuthChange['kind'][] = [
@@ -99,6 +121,7 @@ const rows: RowFormats<AuthRow> = {
   role: { code: 51, body: record({ name }) },
   permission: { code: 52, place: 'among', body: record(permission) },
   user: { code: 53, body: record({ name, hash: optional(hash), passwordIndex: u64 }) },
+  userLimits: { code: 95, place: 'among', body: record(limits) },
   userRole: { code: 54, place: 'among', body: record({ name }) },
 };
 

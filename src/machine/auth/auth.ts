@@ -67,13 +67,19 @@ const noRights = new Rights([]);
 
 /** See the head of the file. */
 export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
+  readonly storedBytesOf: AuthBook['storedBytesOf'];
   readonly #leases: LeaseBook;
   readonly #zooKeeperSessions: ZnodeBook['sessions'];
   #state = new AuthDraft();
   /** Those of the users who were checked since the last change. */
   readonly #rights = new Map<User, Rights>();
 
-  constructor(leases: LeaseBook, zooKeeperSessions: ZnodeBook['sessions']) {
+  constructor(
+    leases: LeaseBook,
+    zooKeeperSessions: ZnodeBook['sessions'],
+    storedBytesOf: AuthBook['storedBytesOf'],
+  ) {
+    this.storedBytesOf = storedBytesOf;
     this.#leases = leases;
     this.#zooKeeperSessions = zooKeeperSessions;
   }
@@ -149,6 +155,8 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
       state.setRole(lastRole, [...permissions, copyOf(row)]);
     } else if (row.kind === 'user' && row.name > lastUser && row.passwordIndex > 0) {
       state.setUser(row.name, { hash: row.hash, passwordIndex: row.passwordIndex, roles: [] });
+    } else if (row.kind === 'userLimits' && user && !state.limits.has(lastUser)) {
+      state.setLimits(lastUser, row);
     } else if (row.kind === 'userRole' && user && row.name > (user.roles.at(-1) ?? '')) {
       state.setUser(lastUser, { ...user, roles: [...user.roles, row.name] });
     } else throw new StateRowError(`a row of kind ${row.kind} out of order`);
@@ -176,7 +184,7 @@ function withEachLeaseOnce(need: readonly Access[]): readonly Access[] {
   return [...new Map(need.map((one) => [idOf(one), one])).values()];
 }
 
-function* rowsOf({ revision, tokenKey, roles, users }: AuthState): Generator<AuthRow> {
+function* rowsOf({ revision, tokenKey, roles, users, limits }: AuthState): Generator<AuthRow> {
   if (revision > 1) yield { kind: 'auth', revision, tokenKey };
   for (const [name, permissions] of roles.entries()) {
     yield { kind: 'role', name };
@@ -184,6 +192,8 @@ function* rowsOf({ revision, tokenKey, roles, users }: AuthState): Generator<Aut
   }
   for (const [name, { hash, passwordIndex, roles: granted }] of users.entries()) {
     yield { kind: 'user', name, hash, passwordIndex };
+    const own = limits.get(name);
+    if (own !== undefined) yield { kind: 'userLimits', ...own };
     for (const role of granted) yield { kind: 'userRole', name: role };
   }
 }

@@ -78,6 +78,16 @@ export interface User {
   readonly roles: readonly string[];
 }
 
+/** What one user may use; 0: any amount. They count while authentication is on. */
+export interface Limits {
+  /** At each server. */
+  readonly requestsPerSecond: number;
+  /** The size of all keys, streams and znodes that the user may write. */
+  readonly storedBytes: number;
+  /** Open watches and follows at each server. */
+  readonly watches: number;
+}
+
 /** A map that is sorted by name. */
 interface ByName<Value> {
   readonly size: number;
@@ -93,6 +103,8 @@ export interface AuthState {
   /** Counts changes as etcd does: from 1, and without those that turn authentication on. */
   readonly revision: number;
   readonly users: ByName<User>;
+  /** Of the users who have any. */
+  readonly limits: ByName<Limits>;
   /** The permissions of each role, sorted by their first key. */
   readonly roles: ByName<readonly Permission[]>;
 }
@@ -103,17 +115,26 @@ export interface AuthReport {
   readonly users: readonly {
     readonly name: string;
     readonly hasPassword: boolean;
+    /** @default none */
+    readonly limits?: Limits;
+    /** The present use of that limit. @default the user has no such limit */
+    readonly storedBytes?: number;
     readonly roles: readonly string[];
   }[];
   readonly roles: readonly { readonly name: string; readonly permissions: readonly Permission[] }[];
 }
 
-/** Makes the report of a state. */
-export function authReport({ tokenKey, users, roles }: AuthState): AuthReport {
+/** Makes the report of a state. @param storedBytesOf see `AuthBook` */
+export function authReport(
+  { tokenKey, users, roles, limits: all }: AuthState,
+  storedBytesOf?: AuthBook['storedBytesOf'],
+): AuthReport {
   return {
     isEnabled: tokenKey !== null,
     users: Array.from(users.entries(), ([name, user]) => {
-      return { name, hasPassword: user.hash !== null, roles: user.roles };
+      const [limits, storedBytes] = [all.get(name), storedBytesOf?.(name) ?? null];
+      const limited = { ...(limits && { limits }), ...(storedBytes !== null && { storedBytes }) };
+      return { name, hasPassword: user.hash !== null, roles: user.roles, ...limited };
     }),
     roles: Array.from(roles.entries(), ([name, permissions]) => ({ name, permissions })),
   };
@@ -131,6 +152,8 @@ export type Need = 'root' | readonly Access[];
 /** The read-only part of users and roles. */
 export interface AuthBook {
   readonly state: AuthState;
+  /** See `Limits`; null: the user has no such limit. */
+  readonly storedBytesOf: (name: string) => number | null;
   /** Why a caller may not do something: UNAUTHENTICATED, LOGIN_EXPIRED or PERMISSION_DENIED. Null:
    * the caller may, or authentication is off. */
   denial(caller: Caller, need: Need): ErrorInfo | null;
@@ -146,6 +169,8 @@ export type AuthChange =
   | { readonly kind: 'setPassword'; readonly user: string; readonly hash: string }
   | { readonly kind: 'grantRole'; readonly user: string; readonly role: string }
   | { readonly kind: 'revokeRole'; readonly user: string; readonly role: string }
+  /** The other limits stay as they are. */
+  | { readonly kind: 'setLimits'; readonly user: string; readonly limits: Partial<Limits> }
   | { readonly kind: 'addRole'; readonly role: string }
   | { readonly kind: 'deleteRole'; readonly role: string }
   | { readonly kind: 'grantPermission'; readonly role: string; readonly permission: Permission }

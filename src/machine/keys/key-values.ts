@@ -33,6 +33,8 @@ export interface HistoryLimit {
 
 /** The keys of a machine. */
 export class KeyValues implements KeyDeletion, ChangeBook {
+  /** Called before a key is written or deleted. */
+  beforeChange: ((key: ByteText) => void) | null = null;
   readonly #leases: LeaseAttachments;
   readonly #limit: HistoryLimit;
   readonly #tree = new KeyTree();
@@ -320,6 +322,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   // ---- internals ----
 
   #write(now: KeyVersion, old: KeyVersion | null): void {
+    this.beforeChange?.(now.key);
     this.#changes += 1;
     this.#tree.set(now);
     this.#count(now, old);

@@ -12,7 +12,7 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';
-import type { Caller, Permission, User } from '../commands/auth-commands.js';
+import type { Caller, Limits, Permission, User } from '../commands/auth-commands.js';
 import type { Alarm, Listings } from '../commands/cluster-commands.js';
 import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
 import type { Deadline } from '../deadlines.js';
@@ -243,6 +243,8 @@ export type AuthRow =
   /** A permission of the last role. */
   | ({ readonly kind: 'permission' } & Permission)
   | ({ readonly kind: 'user'; readonly name: string } & Omit<User, 'roles'>)
+  /** The limits of the last user. */
+  | ({ readonly kind: 'userLimits' } & Limits)
   /** A role of the last user. */
   | { readonly kind: 'userRole'; readonly name: string };
 

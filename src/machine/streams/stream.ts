@@ -79,6 +79,11 @@ export class Stream {
     return this.#retention;
   }
 
+  /** See `StreamState.bytes`. */
+  get recordBytes(): number {
+    return this.#marks.bytes;
+  }
+
   /** Bytes of its indexes in memory. */
   get heldBytes(): number {
     return this.#runs.bytes + this.#marks.heldBytes;

@@ -79,6 +79,8 @@ interface StreamParts {
 
 /** The streams of a machine. Before you change a stream, get it from `own`. */
 export class Streams implements StatePart<StreamCommand, StreamRows> {
+  /** Called before a stream is created or changed. */
+  beforeChange: ((name: string) => void) | null = null;
   readonly #parts: StreamParts;
   /** For fast lookups. */
   readonly #byName = new Map<string, Stream>();
@@ -120,6 +122,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
 
   /** Creates a stream. The name must be unused. */
   make(name: string): Stream {
+    this.beforeChange?.(name);
     const stream = new Stream(name, this.#epoch);
     this.#byName.set(name, stream);
     this.#inOrder.set(name, stream);
@@ -128,6 +131,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
 
   /** Returns a stream for a change. If it is frozen, a copy takes its place. */
   own(found: Stream): Stream {
+    this.beforeChange?.(found.name);
     if (found.epoch === this.#epoch) return found;
     const { name } = found;
     const copy = new Stream(name, this.#epoch, found);

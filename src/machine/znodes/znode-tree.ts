@@ -104,6 +104,8 @@ interface Transaction {
 
 /** See the head of the file. It does not keep parents and children consistent: its owner does. */
 export class ZnodeTree {
+  /** Called before a node is added or removed, or gets other data. */
+  beforeChange: ((path: string) => void) | null = null;
   readonly #byPath = new Map<string, Znode>();
   readonly #sorted = new KeyTree<Znode>();
   readonly #values = new ValueBlocks();
@@ -187,6 +189,7 @@ export class ZnodeTree {
   }
 
   remove(node: Znode): void {
+    this.beforeChange?.(node.path);
     this.#release(node.value);
     this.#replace(node, undefined);
   }
@@ -209,6 +212,7 @@ export class ZnodeTree {
 
   /** Gives an owned node a copy of the data. */
   setData(node: Znode, data: Uint8Array | null): void {
+    this.beforeChange?.(node.path);
     this.#release(node.value);
     node.value = null;
     if (data === null) return;

@@ -89,6 +89,7 @@ export interface ZnodeBook {
 interface ZnodeParts {
   readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'renew' | 'revoke'>;
   readonly auth: AuthBook;
+  readonly stored: { isFull(user: string): boolean };
   readonly members: { readonly newest: { readonly index: Index } | null };
 }
 
@@ -117,6 +118,11 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
 
   get tree(): ReadableTree {
     return this.#tree;
+  }
+
+  /** See `ZnodeTree`. */
+  set beforeChange(listener: ZnodeTree['beforeChange']) {
+    this.#tree.beforeChange = listener;
   }
 
   get isConfigOld(): boolean {
@@ -229,7 +235,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
   #write(
     { timeMillis }: ApplyMeta,
     write: ZnodeWrite,
-    { isFull, scans }: Pick<WriteContext, 'isFull' | 'scans'>,
+    { isFull: isStateFull, scans }: Pick<WriteContext, 'isFull' | 'scans'>,
   ): void {
     const { request } = write;
     const session = this.sessions.get(write.session);
@@ -250,6 +256,8 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     } else if (request.op !== 'sync') {
       const zxid = this.#zxid + 1;
       const [tree, isPermitted] = [this.#tree, this.#permissionsOf(session)];
+      const user = isPermitted === null ? undefined : session.caller?.name;
+      const isFull = isStateFull || (user !== undefined && this.#parts.stored.isFull(user));
       const context = { tree, zxid, timeMillis, isFull, scans, session, isPermitted, events: [] };
       if (request.op === 'multi') error = applyAll(context, request.ops, nodes);
       else error = applyOne(context, request as ZnodeOp, nodes);

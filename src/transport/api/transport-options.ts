@@ -67,6 +67,9 @@ export interface TransportOptions {
   readonly connectionsMax?: number;
   /** Time limit for proving the key, and again for the handshake, milliseconds. @default 5000 */
   readonly handshakeMillisMax?: number;
+  /** Time limit for the first bytes of a connection, milliseconds. With a short one, an attacker
+   * who connects again and again costs more than one who stays. @default 30_000 */
+  readonly firstBytesMillisMax?: number;
   /** Time limit of a dial over all addresses of a peer, milliseconds. @default 10_000 */
   readonly dialMillisMax?: number;
   /** Time limit for one address of a dial, milliseconds. @default 3000 */
@@ -113,6 +116,7 @@ const transportDefaults = Object.freeze({
   handshakesPerHostPerSecondMax: 20,
   connectionsMax: 2500,
   handshakeMillisMax: 5000,
+  firstBytesMillisMax: 30_000,
   dialMillisMax: 10_000,
   dialAddressMillisMax: 3000,
   redialMillisMin: 100,

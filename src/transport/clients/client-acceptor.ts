@@ -60,7 +60,8 @@ export interface ClientAcceptorDeps {
   readonly secret: NetworkSecret | null;
   /** Most open connections, of all kinds. At the limit, waiting ones are closed for new ones. */
   readonly socketsMax: number;
-  /** Limit for the first bytes of a connection, and again for its handshake, milliseconds. */
+  /** Limit for the first bytes of a connection, and that for its handshake, milliseconds. */
+  readonly firstBytesMillisMax: number;
   readonly handshakeMillisMax: number;
   /** A client has completed its handshake. */
   readonly accepted: (socket: TLSSocket, clientId: string, proof: ClientProof) => void;
@@ -158,10 +159,11 @@ export class ClientAcceptor {
       socket.destroy();
       return;
     }
-    const { clock, handshakeMillisMax } = this.#deps;
-    const timeout = clock.after(handshakeMillisMax, () => socket.destroy());
+    const { clock, firstBytesMillisMax } = this.#deps;
+    const timeout = clock.after(firstBytesMillisMax, () => socket.destroy());
     const delayMillis = this.#floods.delayOf(socket);
-    const delay = delayMillis > 0 ? clock.after(delayMillis, () => socket.resume()) : null;
+    const isRead = delayMillis > 0 && delayMillis < firstBytesMillisMax;
+    const delay = isRead ? clock.after(delayMillis, () => socket.resume()) : null;
     const settle = (): void => {
       timeout.cancel();
       delay?.cancel();
@@ -184,7 +186,7 @@ export class ClientAcceptor {
       }
     });
     const stopWatching = this.#floods.watch(socket, messageBytesMin.plain);
-    if (delay === null) socket.resume();
+    if (delayMillis === 0) socket.resume();
     this.#silent.add(socket);
   }
 

@@ -1,9 +1,9 @@
 /**
  * Closes connections that flood the server, and slows down hosts that do so again and again.
  * Otherwise an attacker would just connect anew. A front end reports a flood that it has found by
- * emitting `flood` on the socket.
+ * emitting `flood` on the socket, with the bytes of memory that it has taken, if it knows them.
  *
- * Invariant: a host is only delayed, never refused. Good clients may share its address.
+ * Invariant: no host is delayed because of another one, and open connections are never delayed.
  */
 
 import type { Socket } from 'node:net';
@@ -14,13 +14,24 @@ import type { Usage } from '../../base/usage.js';
  * as much as a request. */
 const tinyReadsMax = 256;
 
-/** A host with this many floods in one period is delayed, until a whole period has none. */
+/** A host is slowed down after this many floods, until a whole period has none, milliseconds. */
 const floodsMax = 8;
-const periodMillis = 10_000;
+const periodMillis = 40_000;
 
-/** Nothing is read from a new connection of such a host for this time, milliseconds. Peers allow
- * five seconds for a handshake. */
-const delayMillis = 2000;
+/** The new connections of such a host are read one after the other, with this pause between them.
+ * One that would wait longer than the second time is never read. Milliseconds. */
+const pauseMillis = 200;
+const waitMillisMax = 25_000;
+
+/** A flood makes its host wait one more millisecond for so many bytes: 20 times its CPU time. */
+const bytesPerMilli = 10_000;
+
+interface Host {
+  floods: number;
+  /** Its last flood, and when its next connection may be read; monotonic milliseconds. */
+  lastAt: number;
+  nextAt: number;
+}
 
 /** Most hosts that are remembered. */
 const hostsMax = 10_000;
@@ -29,7 +40,7 @@ const hostsMax = 10_000;
 export class Floods {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   /** The least recent one is first. */
-  readonly #hosts = new Map<string, { readonly floods: number; readonly lastAt: number }>();
+  readonly #hosts = new Map<string, Host>();
   #closed = 0;
 
   constructor(clock: Pick<Clock, 'monotonicMillis'>) {
@@ -38,8 +49,13 @@ export class Floods {
 
   /** How long a new connection must wait, milliseconds. */
   delayOf(socket: Socket): number {
-    if (this.#hosts.size === 0) return 0;
-    return this.#floodsOf(socket.remoteAddress ?? '') >= floodsMax ? delayMillis : 0;
+    const host = this.#hosts.size === 0 ? undefined : this.#known(socket.remoteAddress ?? '');
+    if (host === undefined || host.floods < floodsMax) return 0;
+    const now = this.#clock.monotonicMillis();
+    const millis = Math.max(0, host.nextAt - now) + pauseMillis;
+    if (millis > waitMillisMax) return Number.POSITIVE_INFINITY;
+    host.nextAt = now + millis;
+    return millis;
   }
 
   /**
@@ -56,9 +72,8 @@ export class Floods {
         socket.destroy();
       }
     };
-    socket
-      .prependListener('data', read)
-      .once('flood', () => this.#flooded(socket.remoteAddress ?? ''));
+    socket.prependListener('data', read);
+    socket.once('flood', (bytes = 0) => this.#flooded(socket.remoteAddress ?? '', bytes));
     return () => socket.off('data', read);
   }
 
@@ -68,19 +83,23 @@ export class Floods {
     return { name: 'floods', unit: 'items', used, limit: hostsMax, overflows: this.#closed };
   }
 
-  #floodsOf(host: string): number {
-    const known = this.#hosts.get(host);
-    if (known === undefined) return 0;
-    if (this.#clock.monotonicMillis() - known.lastAt < periodMillis) return known.floods;
-    this.#hosts.delete(host);
-    return 0;
+  #known(address: string): Host | undefined {
+    const host = this.#hosts.get(address);
+    if (host === undefined) return undefined;
+    if (this.#clock.monotonicMillis() - host.lastAt < periodMillis) return host;
+    this.#hosts.delete(address);
+    return undefined;
   }
 
-  #flooded(host: string): void {
-    const floods = this.#floodsOf(host) + 1;
+  #flooded(address: string, bytes: number): void {
+    const now = this.#clock.monotonicMillis();
+    const host = this.#known(address) ?? { floods: 0, lastAt: now, nextAt: now };
+    host.floods += 1;
+    host.lastAt = now;
+    host.nextAt = Math.min(Math.max(host.nextAt, now) + bytes / bytesPerMilli, now + waitMillisMax);
     this.#closed += 1;
-    this.#hosts.delete(host);
-    this.#hosts.set(host, { floods, lastAt: this.#clock.monotonicMillis() });
+    this.#hosts.delete(address);
+    this.#hosts.set(address, host);
     if (this.#hosts.size > hostsMax) this.#hosts.delete(this.#hosts.keys().next().value ?? '');
   }
 }

@@ -168,6 +168,7 @@ class LibP2pTransport implements MeasuredTransport {
       clock: deps.clock,
       secret: options.secret,
       socketsMax: options.socketsMax,
+      firstBytesMillisMax: options.firstBytesMillisMax,
       handshakeMillisMax: options.handshakeMillisMax,
       accepted: (socket, clientId, proof) => {
         this.#reachedBy(socket);

@@ -1,0 +1,111 @@
+/**
+ * Limits the requests and the open watches of each user at this server, over all protocols and
+ * connections. The limits are in the replicated state. Source: docs/adr/0096.
+ *
+ * Invariant: no limit keeps a client from renewing or ending its leases and sessions. Otherwise it
+ * would lose its locks.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Caller, Limits } from '../../machine/commands/auth-commands.js';
+import type { ReplicaApi } from '../../replica/api.js';
+
+/** Operations that are not counted, by their names in the protocols. An error would end all watches
+ * on a stream of etcd, so `Watch` has only the other limit. */
+const uncounted: ReadonlySet<string> = new Set([
+  ...['renewLeases', 'LeaseKeepAlive', 'KeepAlive', 'revokeLease', 'LeaseRevoke', 'RevokeLease'],
+  ...['closeSession', 'Watch', 'progress'],
+]);
+
+/** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest timeout. */
+const waitMillisMax = 1000;
+
+/** Who makes a request. A `Pass` is one. */
+interface Sender {
+  readonly caller: Caller;
+  readonly isRoot: boolean;
+}
+
+/** The watches of one connection or call. Its size is 0 after its end. */
+export interface OpenWatches {
+  readonly size: number;
+}
+
+/** See the head of the file. */
+export class UserLimits {
+  readonly #replica: Pick<ReplicaApi, 'auth'>;
+  readonly #clock: Clock;
+  /** For each user: when all its requests so far are paid for, monotonic milliseconds. */
+  readonly #paidAt = new Map<string, number>();
+  readonly #watches = new Map<string, Set<OpenWatches>>();
+
+  constructor(replica: Pick<ReplicaApi, 'auth'>, clock: Clock) {
+    this.#replica = replica;
+    this.#clock = clock;
+  }
+
+  /** Counts a request. A user may send those of a whole second at once.
+   * @returns why it is refused; null: it may begin */
+  admit(sender: Sender, operation: string): ErrorInfo | null {
+    const rate = this.#limitsOf(sender)?.requestsPerSecond;
+    if (!rate || uncounted.has(operation)) return null;
+    const retryAfterMillis = Math.ceil(this.#count(sender, rate, 0));
+    if (retryAfterMillis <= 0) return null;
+    const message = `this user may send ${rate} requests a second: slow down`;
+    return { code: 'OVERLOADED', message, retryAfterMillis };
+  }
+
+  /** Counts a request of a protocol that has no such error. It begins in any case.
+   * @returns how long its connection must then wait, milliseconds */
+  delay(sender: Sender): number {
+    const rate = this.#limitsOf(sender)?.requestsPerSecond;
+    if (!rate) return 0;
+    return Math.min(waitMillisMax, Math.max(0, this.#count(sender, rate, waitMillisMax)));
+  }
+
+  /** Why a user may not add a watch to `own`; null: the user may. */
+  watchFault(sender: Sender, own: OpenWatches): ErrorInfo | null {
+    const most = this.#limitsOf(sender)?.watches;
+    if (!most) return null;
+    const all = this.#watches.get(sender.caller.name) ?? new Set();
+    let open = 0;
+    for (const each of all.add(own)) {
+      if (each.size === 0 && each !== own) all.delete(each);
+      open += each.size;
+    }
+    if (!this.#watches.has(sender.caller.name)) this.#tidy();
+    this.#watches.set(sender.caller.name, all);
+    if (open < most) return null;
+    const message = `this user has ${most} open watches here, which is the limit: end one`;
+    return { code: 'OVERLOADED', message, expected: most };
+  }
+
+  /** Forgets the users who have no limits any more. */
+  #tidy(): void {
+    for (const known of [this.#paidAt, this.#watches]) {
+      for (const name of known.keys()) {
+        if (this.#replica.auth?.state.limits.get(name) === undefined) known.delete(name);
+      }
+    }
+  }
+
+  /** Counts a request unless it is more than `earlyMax` too early.
+   * @returns how much too early it is, milliseconds */
+  #count({ caller: { name } }: Sender, rate: number, earlyMax: number): number {
+    const now = this.#clock.monotonicMillis();
+    const before = this.#paidAt.get(name);
+    if (before === undefined) this.#tidy();
+    const paidAt = Math.max(now, before ?? now) + 1000 / rate;
+    // Less than a nanosecond is an error of rounding.
+    const early = paidAt - now - 1000 - 1e-6;
+    if (early <= earlyMax) this.#paidAt.set(name, paidAt);
+    return early;
+  }
+
+  #limitsOf(sender: Sender): Limits | undefined {
+    const state = this.#replica.auth?.state;
+    if (state?.tokenKey == null || state.limits.size === 0 || sender.isRoot) return undefined;
+    return state.limits.get(sender.caller.name);
+  }
+}

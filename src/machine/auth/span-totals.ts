@@ -1,0 +1,109 @@
+/**
+ * Sums the sizes of all names in some spans, which may overlap. A span is measured when its total
+ * is first needed. From then on, each change costs one binary search.
+ *
+ * Invariant: a total is the sum of the present sizes, whenever its span was measured. So totals are
+ * no part of the state, and servers may measure at different times.
+ */
+
+import type { ByteText } from '../commands/byte-text.js';
+import { type KeySpan, SpanSet } from '../keys/key-span.js';
+
+/** Things with names and sizes, such as keys. */
+export interface Sized {
+  /** A name as spans have it. */
+  textOf(name: string): ByteText;
+  /** Bytes; 0: it does not exist. */
+  sizeOf(name: string): number;
+  /** Passes each name in these spans to `take` once, and perhaps others. */
+  each(spans: readonly KeySpan[], take: (name: string, bytes: number) => void): void;
+}
+
+interface Total {
+  readonly span: KeySpan;
+  bytes: number;
+  isMeasured: boolean;
+}
+
+/** See the head of the file. */
+export class SpanTotals {
+  readonly #sized: Sized;
+  #totals = new Map<string, Total>();
+  /** Each beginning and end of a span, sorted, and the totals of the names from there on. */
+  #borders: ByteText[] = [];
+  #covering: Total[][] = [];
+  /** The names that may have changed, with their earlier sizes. */
+  readonly #touched = new Map<string, number>();
+
+  constructor(sized: Sized) {
+    this.#sized = sized;
+  }
+
+  /** From now on, only these spans have totals. Call it between two changes. */
+  track(spans: readonly KeySpan[]): void {
+    this.settle();
+    const totalOf = (span: KeySpan): Total =>
+      this.#totals.get(idOf(span)) ?? { span, bytes: 0, isMeasured: false };
+    this.#totals = new Map(spans.map((span) => [idOf(span), totalOf(span)]));
+    this.#borders = [...new Set(spans.flatMap(({ from, end }) => [from, end ?? from]))].sort();
+    this.#covering = this.#borders.map(() => []);
+    for (const total of this.#totals.values()) {
+      const { from, end } = total.span;
+      const last = end === null ? this.#borders.length : this.#placeOf(end);
+      for (let at = this.#placeOf(from); at < last; at++) this.#covering[at]?.push(total);
+    }
+  }
+
+  /** Must be called before the size of a name changes. */
+  readonly touch = (name: string): void => {
+    if (this.#touched.has(name) || this.#totalsOf(name).length === 0) return;
+    this.#touched.set(name, this.#sized.sizeOf(name));
+  };
+
+  /** Counts the changes so far. Call it between two changes. */
+  settle(): void {
+    if (this.#touched.size === 0) return;
+    for (const [name, before] of this.#touched) {
+      const growth = this.#sized.sizeOf(name) - before;
+      for (const total of this.#totalsOf(name)) if (total.isMeasured) total.bytes += growth;
+    }
+    this.#touched.clear();
+  }
+
+  /** The total of a tracked span. Call it between two changes. */
+  of(span: KeySpan): number {
+    this.settle();
+    const total = this.#totals.get(idOf(span)) as Total;
+    if (!total.isMeasured) this.#measure();
+    return total.bytes;
+  }
+
+  /** Measures all new spans in one pass. */
+  #measure(): void {
+    const fresh = [...this.#totals.values()].filter(({ isMeasured }) => !isMeasured);
+    this.#sized.each(new SpanSet(fresh.map(({ span }) => span)).spans, (name, bytes) => {
+      for (const total of this.#totalsOf(name)) if (!total.isMeasured) total.bytes += bytes;
+    });
+    for (const total of fresh) total.isMeasured = true;
+  }
+
+  #totalsOf(name: string): readonly Total[] {
+    return this.#covering[this.#placeOf(this.#sized.textOf(name))] ?? [];
+  }
+
+  /** The last border at a name or before it; −1: there is none. */
+  #placeOf(text: ByteText): number {
+    let low = 0;
+    for (let high = this.#borders.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((this.#borders[middle] as ByteText) <= text) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
+  }
+}
+
+/** No name has a character above 255. */
+function idOf({ from, end }: KeySpan): string {
+  return end === null ? from : `${from}\u0100${end}`;
+}

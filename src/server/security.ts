@@ -1,0 +1,51 @@
+/**
+ * Opens the files that protect a server, and reports how it is protected.
+ */
+
+import { QuorateError } from '../base/errors.js';
+import type { Log } from '../base/log.js';
+import { nodeClock } from '../transport/api/node-clock.js';
+import type { Address } from '../wire/bytes/addresses.js';
+import type { SecurityStatus } from '../wire/client/client-messages.js';
+import { AuditFile } from './audit-file.js';
+import { Expiry } from './auth/expiry.js';
+import type { ServerConfig } from './config.js';
+import { certificatesOf } from './http-settings.js';
+import { exposureFault, exposureWarning, openness } from './process/exposure.js';
+import { readSaslUsers } from './zookeeper-settings.js';
+
+/** The result of `securityOf`. */
+export type Security = Awaited<ReturnType<typeof securityOf>>;
+
+/** @throws QuorateError if a file cannot be used */
+export async function securityOf(config: ServerConfig, log: Log) {
+  const certificates = await certificatesOf(config, log);
+  const expiry = certificates && new Expiry(certificates, nodeClock, log);
+  let open = openness(config);
+  return {
+    certificates,
+    expiry,
+    saslUsers: readSaslUsers(config),
+    auditFile: await AuditFile.open(config.auditLog, { clock: nodeClock, log }),
+    status: (): SecurityStatus => ({
+      ...(open !== null && { open }),
+      ...(expiry && { certificates: expiry.ends() }),
+    }),
+    /** Logs what is not protected. */
+    warn: (): void => {
+      const warning = exposureWarning(config);
+      if (warning !== null) log.warn({}, warning);
+    },
+    /** Moves the port for metrics, if that is allowed. A new secret, or `open`, counts only after a
+     * restart. @throws QuorateError */
+    moveMetrics: async (
+      port: { listen(address: Address | null): Promise<void> },
+      metricsListen: Address | null,
+    ): Promise<void> => {
+      const exposed = exposureFault({ ...config, metricsListen });
+      if (exposed !== null) throw new QuorateError('BAD_REQUEST', exposed);
+      await port.listen(metricsListen);
+      open = openness({ ...config, metricsListen });
+    },
+  };
+}

@@ -1,0 +1,116 @@
+/**
+ * The stored bytes of users: what counts, what the limit refuses, and that a server which follows
+ * the changes has the same number as one that measures a snapshot.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../src/base/rng.js';
+import { type AuthChange, spaces } from '../../src/machine/commands/auth-commands.js';
+import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { Command } from '../../src/machine/commands/commands.js';
+import type { Machine } from '../../src/machine/machine.js';
+import { MachineRestoring } from '../../src/machine/restoring.js';
+import { sample } from '../soak.js';
+import { Bench, outcome, text } from './fixtures.js';
+import { applyStep, History } from './snapshot-world.js';
+
+const changing = (change: AuthChange): Command => ({ op: 'changeAuth', tag: null, change });
+
+/** A machine with these users. Each has a role of its name, and this limit. */
+function withUsers(users: readonly string[], storedBytes: number): Bench {
+  const bench = new Bench();
+  for (const user of users) {
+    bench.apply(changing({ kind: 'addUser', user, hash: null }));
+    bench.apply(changing({ kind: 'addRole', role: user }));
+    bench.apply(changing({ kind: 'grantRole', user, role: user }));
+    bench.apply(changing({ kind: 'setLimits', user, limits: { storedBytes } }));
+  }
+  return bench;
+}
+
+function restored(machine: Machine): Machine {
+  const frozen = machine.freeze();
+  const restoring = new MachineRestoring(frozen);
+  for (const row of { [Symbol.iterator]: () => frozen.rows }) restoring.take(row);
+  frozen.done();
+  return restoring.finish();
+}
+
+test('all that a user may write counts, and at the limit the user can only delete', () => {
+  const bench = withUsers(['root', 'ann'], 20);
+  const grant = (access: 'read' | 'write', from: string, to: string, more = {}) => {
+    const permission = { access, key: text(from), end: text(to), ...more };
+    bench.apply(changing({ kind: 'grantPermission', role: 'ann', permission }));
+  };
+  grant('write', 'a', 'c');
+  grant('write', 'b', 'd');
+  grant('read', 'x', 'y');
+  grant('write', 's', 't', { space: 'streams' });
+  bench.apply(changing({ kind: 'enable', tokenKey: text('key') }));
+  for (const key of ['b', 'd', 'x']) bench.put(key, '1234');
+  bench.append('s', 4);
+  bench.append('b', 4);
+  assert.is(bench.machine.auth.storedBytesOf('ann'), 10);
+  const caller = { name: 'ann', passwordIndex: 0 };
+  const { index: session } = bench.apply({ op: 'registerCaller', caller });
+  let sequence = 0;
+  const asAnn = (order: Order): string => {
+    const tag = { session, sequence: ++sequence, acknowledgedBelow: 1 };
+    return outcome(bench.apply({ ...order, tag } as Command));
+  };
+  const put = {
+    op: 'put',
+    key: text('a'),
+    value: text('123456789'),
+    lease: 0,
+    prevKv: false,
+  } as const;
+  const remove = { op: 'deleteRange', key: text('b'), end: null, prevKv: false } as const;
+  const inTxn = (op: typeof put | typeof remove): Order => {
+    return { op: 'txn', compares: [], success: [op], failure: [] };
+  };
+  const append = { op: 'append', stream: 's', records: [text('r')] } as const;
+  const isRefused = (order: Order): boolean => asAnn(order).includes('STATE_FULL');
+  const orders = [put, put, inTxn(put), append, inTxn(remove), append];
+  assert.equal(orders.map(isRefused), [false, true, true, true, false, false]);
+  bench.apply(changing({ kind: 'setLimits', user: 'ann', limits: { watches: 3 } }));
+  const { auth } = restored(bench.machine);
+  assert.equal(auth.state.limits.get('ann'), { requestsPerSecond: 0, storedBytes: 20, watches: 3 });
+  assert.is(auth.storedBytesOf('ann'), 16);
+  bench.apply(changing({ kind: 'deleteUser', user: 'ann' }));
+  assert.is(bench.machine.auth.state.limits.get('ann'), undefined);
+});
+
+test('the count is always that of a new measurement', () => {
+  const users = ['root', 'u1', 'u2'];
+  const names = ['\0', '/a', '/a/b', '/b', 'a', 'b', 'k', 'l', 'strö', 'z'];
+  const seen = new Set<number | null>();
+  for (let seed = 1; seed <= sample(3, 100); seed++) {
+    const rng = new Rng(seed);
+    const pick = <T>(of: readonly T[]): T => of[rng.below(of.length)] as T;
+    const change = (user = pick(users)): AuthChange => {
+      if (rng.below(5) === 0)
+        return { kind: 'setLimits', user, limits: { storedBytes: rng.below(3) } };
+      const space = pick([{}, { space: spaces[0] }, { space: spaces[2] }]);
+      const range = { key: text(pick(names)), end: text(pick([...names, ''])), ...space };
+      return { kind: 'grantPermission', role: user, permission: { access: 'write', ...range } };
+    };
+    const bench = withUsers(users, 1);
+    for (let count = 0; count < 9; count++) bench.apply(changing(change()));
+    const { machine } = bench;
+    const history = new History(rng, machine.appliedIndex);
+    for (let at = 0; at < 800; at++) {
+      const step = history.next();
+      const isEmpty = step.command === null && step.configuration === null;
+      applyStep(machine, isEmpty ? { ...step, command: changing(change()) } : step);
+      if (rng.below(40) > 0) continue;
+      const counted = users.map(machine.auth.storedBytesOf);
+      assert.equal(counted, users.map(restored(machine).auth.storedBytesOf), `seed ${seed}, ${at}`);
+      for (const bytes of counted) seen.add(bytes);
+    }
+  }
+  assert.ok(seen.size > 30, `only ${seen.size} different counts`);
+});
+
+test.run();
