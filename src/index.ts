@@ -6,6 +6,7 @@
 // For programs without the types of Node.
 /// <reference lib="esnext.disposable" preserve="true" />
 
+export type { CertificateExpiry } from './base/certificate-expiry.js';
 export {
   type ErrorCode,
   type ErrorDetails,
@@ -103,7 +104,6 @@ export type { ServerConfig } from './server/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';
 export type { Server } from './server/server.js';
 export type { ServerEnd } from './server/supervisor.js';
-export type { CertificateExpiry } from './wire/client/certificate-expiry.js';
 export type {
   ClusterStatus,
   Consistency,

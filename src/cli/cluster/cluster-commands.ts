@@ -3,8 +3,8 @@
  * cluster, remove a member, or change the leader.
  */
 
+import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
 import type { Client } from '../../client/client.js';
-import { type CertificateExpiry, expirySoonMillis } from '../../wire/client/certificate-expiry.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
 import { cut, folded } from '../text/folded.js';
 import { printable } from '../text/printable.js';

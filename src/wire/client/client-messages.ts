@@ -5,6 +5,7 @@
  * All are encoded by hand, but the answers to `status` and to operators contain JSON.
  */
 
+import type { CertificateExpiry } from '../../base/certificate-expiry.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { AuthReport } from '../../machine/commands/auth-commands.js';
@@ -22,7 +23,6 @@ import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { HistoryRow, PlanReport, WhyReport } from '../../membership/planner/report.js';
 import type { ReplacedCluster } from '../../raft/types.js';
 import type { TransferPlace } from '../peer/transfer-position.js';
-import type { CertificateExpiry } from './certificate-expiry.js';
 
 export type {
   HistoryRow,

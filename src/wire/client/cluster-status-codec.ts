@@ -3,12 +3,12 @@
  * fields, which older servers do not send. Input is checked and built again field by field.
  */
 
+import { type CertificateExpiry, certificateKinds } from '../../base/certificate-expiry.js';
 import { oneLine } from '../../base/one-line.js';
 import { diskFitnesses } from '../../membership/gossip/table.js';
 import { readAddressList, withAddressList } from '../bytes/address-list.js';
 import { decodeJson, encodeJson, type JsonFields } from '../bytes/json-fields.js';
 import { nameBytesMax, peerIdBytesMax, zoneBytesMax } from '../bytes/text-limits.js';
-import { type CertificateExpiry, certificateKinds } from './certificate-expiry.js';
 import type { ClusterStatus, MemberStatus, OtherCluster } from './client-messages.js';
 
 /** Largest status, bytes: a thousand members with all their addresses. */
