@@ -189,9 +189,17 @@ const table = [
   {
     name: 'cli',
     from: 'cli/',
+    except: 'cli/zk/zookeeper-client\\.ts',
     files: ['base/', 'client/', 'server/', 'machine/commands/permission-names\\.ts'],
     node: ['[a-z0-9_/]+'],
     packages: ['cli-progress', 'cli-table3', 'commander'],
+  },
+  // It shares the encoding and the codes of the protocol with the server: docs/adr/0092.
+  {
+    name: 'cli-zookeeper-client',
+    from: 'cli/zk/zookeeper-client\\.ts',
+    files: ['base/', 'wire/bytes/', commands, 'machine/znodes/', 'front/zookeeper/'],
+    node: ['net', 'tls'],
   },
   // The library's entry names what is public, wherever its types stand.
   {

@@ -3,7 +3,6 @@
  * to them, and they also work with ZooKeeper itself.
  */
 
-import { ZnodeError, ZooKeeperClient } from '../../server/migration/zookeeper-client.js';
 import {
   checkedTargets,
   type GlobalOptions,
@@ -16,6 +15,7 @@ import { CommandError, UsageError } from '../base/faults.js';
 import { unlessAborted } from '../base/interruptible.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
 import { jsonBytes, printable, terminalText } from '../text/printable.js';
+import { ZnodeError, ZooKeeperClient } from './zookeeper-client.js';
 
 /** The options of these commands. */
 export interface ZnodeFlags extends GlobalOptions, TlsFlags {
