@@ -34,6 +34,10 @@ export function scannedMax(size: number): number {
  * part is compacted. */
 export const keyHistorySetting = { name: 'history-mib', initial: 64, least: 1, most: 1_000_000 };
 
+/** The policy setting for how long a container znode stays after it has lost its last child,
+ * milliseconds. ZooKeeper looks for such nodes once a minute. */
+export const containerSetting = { name: 'container-ms', initial: 10_000, least: 1, most: 1e9 };
+
 /** Most records in one append command. */
 export const batchRecordsMax = 10_000;
 

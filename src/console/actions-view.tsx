@@ -21,6 +21,7 @@ const meanings: Readonly<Record<string, string>> = {
   'lag-entries': 'How many log entries a learner may be behind and still get a vote',
   'catching-up': 'How many learners may copy data at the same time',
   'history-mib': 'The most memory for earlier versions of keys, in MiB. Older ones are compacted',
+  'container-ms': 'How long an empty container znode stays, in milliseconds',
 };
 
 /** The view. */

@@ -95,7 +95,7 @@ class Stage {
       store: this,
       streams: { expire: () => {} },
       groups: { release: () => {} },
-      znodes: { release: () => {} },
+      znodes: { release: () => {}, tree: { ephemeralLoadOf: () => 0 } },
       timed: [],
     });
   }

@@ -6,6 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LeaseId } from '../../src/base/lease-id.js';
+import { containerSetting } from '../../src/base/limits.js';
 import {
   type AclEntry,
   type ConnectSession,
@@ -19,10 +20,11 @@ import { weightOf } from '../../src/machine/formats.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { type StateRow, StateRowError } from '../../src/machine/snapshot/state-rows.js';
 import { allows, permission } from '../../src/machine/znodes/acl.js';
+import { ephemeralLoadMax } from '../../src/machine/znodes/znode-ops.js';
 import { sequenceSuffix } from '../../src/machine/znodes/znode-path.js';
-import { containerMillis } from '../../src/machine/znodes/znodes.js';
 import { Bench, text } from './fixtures.js';
 
+const containerMillis = containerSetting.initial;
 const password = new Uint8Array(16).fill(1);
 const open: readonly AclEntry[] = [{ permissions: permission.all, scheme: 'world', id: 'anyone' }];
 const ann = { scheme: 'digest', id: 'ann:hash' };
@@ -208,6 +210,41 @@ test('a container is deleted after its last child, but not while it has one', ()
   assert.equal([tree.has('/a'), tree.has('/unused')], [false, true]);
 });
 
+test('the policy says how long an empty container stays', () => {
+  const tree = new Tree();
+  const words = [{ name: 'container-ms', value: '50' }];
+  tree.apply({ op: 'setPolicy', words, expectedIndex: null });
+  tree.write(create('/a', { mode: createMode.container }));
+  tree.write({ op: 'multi', ops: [create('/a/b'), remove('/a/b')] });
+  tree.pass(50);
+  assert.ok(tree.has('/a'));
+  tree.pass(1);
+  assert.not(tree.has('/a'));
+});
+
+/** Ephemeral nodes with this load in all. Their paths are long, so they are few. */
+function ephemerals(name: string, load: number): ZnodeRequest {
+  const node = create(`/${name}`.padEnd(9900, '-'), { mode: createMode.ephemeralSequential });
+  return { op: 'multi', ops: Array.from({ length: load / 100 }, () => node) };
+}
+
+test('the ephemeral nodes of a session are limited, and large sessions expire one by one', () => {
+  const tree = new Tree();
+  const own = create('/own', { mode: createMode.ephemeral });
+  assert.is(tree.write(ephemerals('a', ephemeralLoadMax + 100)), zkError.quotaExceeded);
+  assert.is(tree.write(ephemerals('a', ephemeralLoadMax)), zkError.none);
+  assert.equal([tree.write(own), tree.write(create('/b'))], [zkError.quotaExceeded, zkError.none]);
+  tree.write(remove(tree.book.tree.ephemeralsOf(tree.session)[0] as string));
+  assert.is(tree.write(own), zkError.none);
+  tree.session = 0;
+  tree.connect();
+  assert.is(tree.write(ephemerals('c', 100)), zkError.none);
+  tree.pass(4001);
+  assert.equal([tree.book.sessions.size, tree.book.tree.ephemeralCount], [1, 1]);
+  tree.pass(0);
+  assert.is(tree.book.sessions.size, 0);
+});
+
 test('a time to live counts from the last change, and ends only a node without children', () => {
   const tree = new Tree();
   tree.session = 0;
@@ -308,6 +345,24 @@ test('entries of the scheme auth cannot multiply a long identity', () => {
   }));
   assert.is(tree.write(create('/few', { acl: acl.slice(0, 4) })), zkError.none);
   assert.is(tree.write(create('/many', { acl })), zkError.invalidAcl);
+  const ops = acl.map((entry, at) => create(`/${at}`, { acl: [entry, ...acl.slice(-2)] }));
+  assert.is(tree.write({ op: 'multi', ops }), zkError.invalidAcl);
+  assert.is(tree.write({ op: 'multi', ops: ops.slice(0, 600) }), zkError.none);
+});
+
+test('an ACL that V8 cannot hash is no key of a Map, and survives a snapshot', () => {
+  const tree = new Tree();
+  const long = (at: number) => ({ permissions: at, scheme: 'sasl', id: 'a'.repeat(1000) });
+  const acl = [...open, ...Array.from({ length: 17 }, (_, at) => long(at))];
+  for (const request of [create('/a', { acl }), create('/b', { acl }), set('/a')]) {
+    assert.is(tree.write(request), zkError.none);
+  }
+  assert.is(tree.book.tree.find('/a')?.acl.key, null);
+  const restoring = new MachineRestoring(tree.machine.freeze());
+  for (const row of tree.rows()) restoring.take(row);
+  const restored = restoring.finish();
+  assert.equal(restored.znodes.tree.find('/b')?.acl.entries, acl);
+  assert.equal([...{ [Symbol.iterator]: () => restored.freeze().rows }], tree.rows());
 });
 
 test('a long ACL is read once for the repeated checks of a client, and again for another', () => {

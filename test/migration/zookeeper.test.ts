@@ -157,6 +157,9 @@ async function checkChanges(folder: string): Promise<void> {
     });
     assert.match(String(refusal), message);
   }
+  for (const folders of [{ folder: `${folder}-not` }, { folder, logDir: `${folder}-not` }]) {
+    assert.match(String(await importZooKeeper(folders).catch(String)), '-not does not exist: name');
+  }
 }
 
 testWithZooKeeper('nodes and sessions move from ZooKeeper to Quorate, and back', () =>

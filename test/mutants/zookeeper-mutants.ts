@@ -97,6 +97,14 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
     why: 'a persistent node is deleted in place of an earlier one with its path',
   },
   {
+    name: 'zk-large-sessions-expire-together',
+    file: 'src/machine/leases/leases.ts',
+    from: 'keys += this.#parts.znodes.tree.ephemeralLoadOf(id);',
+    to: '',
+    killer: machine('the ephemeral nodes of a session are limited'),
+    why: 'one entry deletes millions of nodes, and no server answers meanwhile',
+  },
+  {
     name: 'zk-sessions-survive-restore',
     file: znodes,
     from: 'for (const id of [...this.sessions.keys()])',

@@ -27,7 +27,7 @@ class Server {
     store: noKeys,
     streams: { expire: () => {} },
     groups: { release: () => {} },
-    znodes: { release: () => {} },
+    znodes: { release: () => {}, tree: { ephemeralLoadOf: () => 0 } },
     timed: [],
   });
   /** When the streams need a reading. */

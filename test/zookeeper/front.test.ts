@@ -253,20 +253,55 @@ test('a request or a reply over its limit ends the connection, and so does a slo
   longHello.write(int(1000).subarray(3));
   long.socket.write(int(0x10_0000));
   stage.ask(greedy, create('/a', { data: 'x'.repeat(1_000_000) }));
-  stage.ask(greedy, { op: 'multiRead', ops: Array.from({ length: 100 }, () => get('/a')) });
+  stage.ask(greedy, create('/b'), ...Array.from({ length: 100 }, () => get('/a')), create('/c'));
   assert.equal([long.isClosed, longHello.destroyed, greedy.isClosed], [true, true, true]);
   assert.not(slowHello.destroyed);
   stage.pass(10_250);
   assert.ok(slowHello.destroyed);
 });
 
-test('only one getEphemerals at a time waits for a write', () => {
+test('only one getEphemerals or multiRead at a time waits for a write', () => {
+  for (const read of [{ op: 'getEphemerals' }, { op: 'multiRead', ops: [get('/a')] }] as const) {
+    const stage = new FrontStage();
+    const client = stage.one.connect();
+    const before = stage.commands.length;
+    const answers = stage.ask(client, create('/a', { flags: 1 }), read, create('/b'), read);
+    assert.equal([errorsOf(answers), stage.commands.length], [[0, 0, 0, 0], before + 2]);
+  }
+});
+
+test('a multiRead reads no more nodes when its reply has 4 MiB', () => {
   const stage = new FrontStage();
   const client = stage.one.connect();
+  stage.ask(client, create('/a', { data: 'x'.repeat(1_000_000) }));
+  const [answer] = stage.ask(client, { op: 'multiRead', ops: Array(7).fill(get('/a')) });
+  assert.equal(
+    answer?.parts?.map(({ error }) => error ?? 0),
+    [0, 0, 0, 0, 0, -125, -125],
+  );
+});
+
+test('sessions with many ephemeral nodes are closed by separate commands', () => {
+  const stage = new FrontStage();
+  const clients = [stage.one.connect(), stage.one.connect()];
+  const ops = Array(50).fill(create('/'.padEnd(10_000, 'a'), { flags: 3 }));
+  for (const client of clients) stage.ask(client, { op: 'multi', ops });
   const before = stage.commands.length;
-  const list: Request = { op: 'getEphemerals' };
-  const answers = stage.ask(client, create('/a', { flags: 1 }), list, create('/b'), list);
-  assert.equal([answers[3]?.names, stage.commands.length], [['/a'], before + 2]);
+  for (const client of clients) client.send({ op: 'closeSession' }, () => {});
+  stage.clock.settle();
+  assert.equal([stage.leader.znodes.sessions.size, stage.commands.length], [0, before + 2]);
+});
+
+test('a write above a soft quota succeeds, and the operator is told once', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  const quota = '/zookeeper/quota/a';
+  const limits = create(`${quota}/zookeeper_limits`, { data: 'count=2,bytes=-1' });
+  stage.ask(client, create('/a'), create(quota), limits, create(`${quota}/zookeeper_stats`));
+  stage.ask(client, create('/a/b'));
+  assert.equal(stage.warnings, []);
+  assert.equal(errorsOf(stage.ask(client, create('/a/b/c'), create('/a/d'))), [0, 0]);
+  assert.equal(stage.warnings, ['znodes exceed their soft quota']);
 });
 
 test('requests may arrive byte by byte', () => {

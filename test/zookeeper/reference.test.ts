@@ -279,7 +279,9 @@ async function compareEndings(pair: Pair): Promise<void> {
       seen.push((await client.call(request)).error, await closed);
     }
     const names = async (word: string) => (await askWord(address, word)).match(/^[A-Z][^:\n]*/gm);
-    return [...seen, await askWord(address, 'ruok'), await names('srvr'), await names('stat')];
+    for (const word of ['ruok', 'crst', 'srst']) seen.push(await askWord(address, word));
+    const isReset = /^Sent: \d$/m.test(await askWord(address, 'srvr'));
+    return [...seen, isReset, await names('srvr'), await names('stat')];
   });
   const [ours, theirs] = await Promise.all(endings);
   assert.equal(ours, theirs);

@@ -60,6 +60,9 @@ const connectBytesMax = 256;
 /** Estimated bytes of an open request in V8, without its frame. */
 const requestCost = 300;
 
+/** The shortest `delete` in a `multi`, bytes. */
+const deleteBytes = 19;
+
 /** No more requests are read while this many are open, or this many bytes of them. */
 const openMax = 2048;
 const openBytesMax = 2 * 1024 * 1024;
@@ -89,6 +92,10 @@ export class Traffic {
   timed = 0;
   totalMillis = 0;
   longestMillis = 0;
+
+  reset(): void {
+    Object.assign(this, new Traffic());
+  }
 }
 
 /** What the connections of one tree share. */
@@ -326,8 +333,9 @@ export class Connection implements Reader, Renewed {
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
     if (this.#isLoggingIn || this.#isDelayed) return false;
     if (this.#open.length >= openMax || this.#openBytes >= openBytesMax) return false;
-    // This read can take long and still have a short reply. Many would block the machine.
-    if (this.#open.last()?.request.kind === 'ephemerals') return false;
+    // Each of these reads can take long. Many between two writes would block the machine.
+    const last = this.#open.last()?.request.kind;
+    if (last === 'ephemerals' || last === 'multiRead') return false;
     return this.out.length < unsentBytesPause && !this.host.batches.isBusy;
   }
 
@@ -458,9 +466,13 @@ export class Connection implements Reader, Renewed {
 
   #submit(asked: ZnodeRequest, bytes: number): void {
     const { session, attachment } = this;
+    const { batches, book } = this.host;
     const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
     const request = caller === undefined ? asked : { ...asked, caller };
-    this.host.batches.add({ session, attachment, sequence: this.#sequence, request }, bytes);
+    // Sessions with many ephemeral nodes must not end in one command.
+    const deleted = request.op === 'close' ? book.tree.ephemeralLoadOf(session) : 0;
+    const write = { session, attachment, sequence: this.#sequence, request };
+    batches.add(write, bytes + deleted * deleteBytes);
   }
 
   /** Answers the reads before the first open write. If there is one, they cannot wait for a slow

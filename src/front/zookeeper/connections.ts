@@ -10,7 +10,8 @@ import type { LeaseId } from '../../base/lease-id.js';
 import type { RequestMeter } from '../../base/meters.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type { ZkError, ZnodeWrite } from '../../machine/commands/znode-commands.js';
-import type { ZnodeEvent } from '../../machine/znodes/znode-ops.js';
+import { softQuotaExceeded } from '../../machine/znodes/quotas.js';
+import { eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
 import type { Znode } from '../../machine/znodes/znode-tree.js';
@@ -74,7 +75,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
   #heldBytes = 0;
   #timer: Timer | null = null;
   #configAt = 0;
-  #warnAt = 0;
+  /** When each warning may be given again. */
+  readonly #warnAt = new Map<string, number>();
 
   constructor(book: ZnodeBook, gate: Gate, around: Surroundings) {
     const { deps, replica, session } = around;
@@ -140,6 +142,9 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   changed(event: ZnodeEvent): void {
     this.watches.trigger(event);
+    if (event.type !== eventType.created && event.type !== eventType.dataChanged) return;
+    const path = softQuotaExceeded(this.book.tree, event.node.place);
+    if (path !== null) this.#warn({ path }, 'znodes exceed their soft quota');
   }
 
   connected(session: Readonly<ZnodeSession>, timeoutMillis: number): void {
@@ -234,8 +239,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   #warn(fields: Readonly<Record<string, string | number>>, event: string): void {
     const now = this.deps.clock.monotonicMillis();
-    if (now < this.#warnAt) return;
-    this.#warnAt = now + warningMillis;
+    if (now < (this.#warnAt.get(event) ?? 0)) return;
+    this.#warnAt.set(event, now + warningMillis);
     this.deps.log.warn(fields, event);
   }
 }

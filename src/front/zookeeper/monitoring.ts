@@ -52,8 +52,17 @@ const reports: Readonly<Record<string, (server: Monitored) => string>> = {
   },
 };
 
-/** These show paths and take long, so only clients on the server's machine may use them. */
+/** These reset counts, or show paths and take long. Only clients on the server's machine may use
+ * them. */
 const localReports: typeof reports = {
+  srst: ({ connections }) => {
+    connections.traffic.reset();
+    return 'Server stats reset.\n';
+  },
+  crst: ({ connections }) => {
+    for (const { traffic } of connections.all.values()) traffic.reset();
+    return 'Connection stats reset.\n';
+  },
   wchc: (server) => {
     const watching = ({ session, watched }: Connection): string =>
       watched.size === 0 ? '' : `${idOf(session)}\n${indented(watched)}`;
@@ -137,7 +146,7 @@ function environment(deps: MonitoringDeps): Figures {
 function latencyOf({ received, timed, totalMillis, longestMillis }: Traffic) {
   return {
     min_latency: 0,
-    avg_latency: timed === 0 ? 0 : Number((totalMillis / received).toFixed(4)),
+    avg_latency: Number((totalMillis / Math.max(received, timed, 1)).toFixed(4)),
     max_latency: Math.round(longestMillis),
   };
 }

@@ -18,6 +18,10 @@ import { beginPart, beginReply, endParts, writeFailedPart, writeStat } from './r
 import { type NodeRead, opCode, type Read, type SetWatches } from './requests.js';
 import { eventFrame, type Watcher, type Watches, watchKind } from './watches.js';
 
+/** A `multiRead` reads no further node once its reply has this size, bytes. Java's client accepts
+ * replies of 1 MB by default. */
+const multiReadBytesMax = 4 * 1024 * 1024;
+
 /** The connection that reads. */
 export interface Reader extends Watcher {
   readonly session: LeaseId;
@@ -41,8 +45,7 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
     }
     case 'multiRead':
       beginReply(out, xid, zxid, error);
-      for (const part of read.reads) writePart(reader, part);
-      endParts(out);
+      writeParts(reader, read.reads);
       break;
     case 'setWatches':
       setWatches(reader, read);
@@ -112,11 +115,18 @@ function writeNode(reader: Reader, code: number, node: Znode): void {
   if (code !== opCode.getChildren) writeStat(out, node);
 }
 
-function writePart(reader: Reader, part: NodeRead): void {
-  const node = find(reader, part);
-  if (typeof node === 'number') return writeFailedPart(reader.out, node);
-  beginPart(reader.out, part.code);
-  writeNode(reader, part.code, node);
+function writeParts(reader: Reader, parts: readonly NodeRead[]): void {
+  const { out } = reader;
+  const end = out.length + multiReadBytesMax;
+  for (const part of parts) {
+    const node = out.length < end ? find(reader, part) : zkError.quotaExceeded;
+    if (typeof node === 'number') writeFailedPart(out, node);
+    else {
+      beginPart(out, part.code);
+      writeNode(reader, part.code, node);
+    }
+  }
+  endParts(out);
 }
 
 function writeAcl({ out, identities }: Reader, { acl: { entries } }: Znode): void {

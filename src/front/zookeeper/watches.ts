@@ -9,7 +9,7 @@
 import type { Identity } from '../../machine/commands/znode-commands.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
 import { type EventType, eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
-import { parentOf, pathCharsMax } from '../../machine/znodes/znode-path.js';
+import { pathCharsMax } from '../../machine/znodes/znode-path.js';
 import type { ZooKeeperAccess } from './access.js';
 import { JuteWriter } from './jute.js';
 
@@ -92,8 +92,9 @@ export class Watches {
   }
 
   /** Sends the event of a change to all who watch it. */
-  trigger({ type, node: { path, acl } }: ZnodeEvent): void {
+  trigger({ type, node: { place, acl } }: ZnodeEvent): void {
     if (this.#size === 0) return;
+    const { path } = place;
     const looksUp = this.#recursive > 0 && type !== eventType.childrenChanged;
     const own = this.#byPath.get(path);
     if (own === undefined && !looksUp) return;
@@ -104,9 +105,8 @@ export class Watches {
       found.add(watcher);
       this.#set(watcher, path, kinds & ~(wanted & (data | children)));
     }
-    for (let above = path; looksUp && above !== '/'; ) {
-      above = parentOf(above);
-      for (const [watcher, kinds] of this.#byPath.get(above) ?? []) {
+    for (let above = place.parent; looksUp && above !== null; above = above.parent) {
+      for (const [watcher, kinds] of this.#byPath.get(above.path) ?? []) {
         if ((kinds & recursive) !== 0) found.add(watcher);
       }
     }

@@ -1,11 +1,11 @@
 /**
  * The operator's policy in the log: named settings, such as `voters` = `5`. The machine
- * interprets only the limit of the history; `membership` reads the others. A setting that this
- * version does not know is kept for servers that do. The machine checks only the syntax and the
- * total size, with the same result on every replica.
+ * interprets only those for the history and for containers; `membership` reads the others. A
+ * setting that this version does not know is kept for servers that do. The machine checks only the
+ * syntax and the total size, with the same result on every replica.
  */
 
-import { keyHistorySetting } from '../../base/limits.js';
+import { containerSetting, keyHistorySetting } from '../../base/limits.js';
 import type { ApplyMeta, PolicySetting, Reply, SetPolicy } from '../commands/commands.js';
 import { refused } from '../commands/refused.js';
 import { type PolicyRow, type PolicyState, StateRowError } from '../snapshot/state-rows.js';
@@ -25,10 +25,16 @@ const valuePattern = /^[!-~]*$/;
 export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
   #state: PolicyState = { index: 0, words: [] };
   #historyMib = keyHistorySetting.initial;
+  #containerMillis = containerSetting.initial;
 
   /** Most memory of the history of keys, MiB. */
   get historyMib(): number {
     return this.#historyMib;
+  }
+
+  /** How long a container znode stays after it has lost its last child. */
+  get containerMillis(): number {
+    return this.#containerMillis;
   }
 
   /** The policy; a new object after every change. */
@@ -68,10 +74,13 @@ export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
   }
 
   #become(state: PolicyState): void {
-    const { name, initial, least, most } = keyHistorySetting;
-    const text = state.words.find((word) => word.name === name)?.value ?? '';
-    const mib = /^\d{1,12}$/.test(text) ? Number(text) : 0;
-    this.#historyMib = mib >= least && mib <= most ? mib : initial;
+    const numberOf = ({ name, initial, least, most }: typeof keyHistorySetting): number => {
+      const text = state.words.find((word) => word.name === name)?.value ?? '';
+      const number = /^\d{1,12}$/.test(text) ? Number(text) : 0;
+      return number >= least && number <= most ? number : initial;
+    };
+    this.#historyMib = numberOf(keyHistorySetting);
+    this.#containerMillis = numberOf(containerSetting);
     this.#state = state;
   }
 

@@ -28,8 +28,8 @@ import type { SpanSet } from '../keys/key-span.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
-/** One entry ends no further lease once this many keys are deleted. The next entry ends the rest,
- * so that the event loop can run in between. */
+/** One entry ends no further lease once this many keys and znodes are deleted. The next entry ends
+ * the rest, so that the event loop can run in between. */
 const keysAtOnceMax = 10_000;
 
 /** A check of permissions reads up to this many keys of a lease one by one. */
@@ -66,7 +66,10 @@ interface LeaseParts {
   /** Consumers hold records by leases. */
   readonly groups: { release(lease: LeaseId): void };
   /** ZooKeeper's sessions are leases. */
-  readonly znodes: { release(lease: LeaseId): void };
+  readonly znodes: {
+    readonly tree: { ephemeralLoadOf(lease: LeaseId): number };
+    release(lease: LeaseId): void;
+  };
   /** The other parts that count in lease time. */
   readonly timed: readonly Timed[];
 }
@@ -187,6 +190,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     let ended = 0;
     let keys = 0;
     for (const { id } of this.#table.expire(this.#leaseMillis)) {
+      keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
       keys += this.revoke(id) as number;
       ended += 1;
       if (keys >= keysAtOnceMax) break;

@@ -17,6 +17,10 @@ const idCharsMax = 1024;
 const identitiesMax = 32;
 const identityCharsMax = 4096;
 
+/** Most characters that the entries of the scheme `auth` in one request may stand for. That is
+ * enough for a `multi` of 1 MB with the usual identities. */
+export const authCharsMax = 2_000_000;
+
 /** The schemes that identify a user. An entry of the scheme `auth` stands for these identities. */
 const userSchemes: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
 
@@ -50,10 +54,12 @@ function granted(acl: readonly AclEntry[], identities: readonly Identity[]): num
   return identities.some(({ scheme }) => scheme === 'super') ? permission.all : bits;
 }
 
-/** The ACL to store for the one that a client asks for; null: that one is not valid. */
+/** The ACL to store for the one that a client asks for; null: that one is not valid.
+ * @param authChars what is left of `authCharsMax`; it is reduced */
 export function storedAcl(
   asked: readonly AclEntry[],
   identities: readonly Identity[],
+  authChars: { left: number },
 ): readonly AclEntry[] | null {
   if (asked.length === 0 || asked.length > entriesMax) return null;
   const distinct = asked.length === 1 ? asked : new Map(asked.map((e) => [keyOf(e), e])).values();
@@ -63,8 +69,10 @@ export function storedAcl(
     if (entry.scheme === 'auth') {
       const users = identities.filter(({ scheme }) => userSchemes.has(scheme));
       // Otherwise a request of 16 KB could make an ACL of 4 MB, in the memory of every server.
-      charsLeft -= charsOf(users);
-      if (users.length === 0 || charsLeft < 0) return null;
+      const chars = charsOf(users);
+      charsLeft -= chars;
+      authChars.left -= chars;
+      if (users.length === 0 || charsLeft < 0 || authChars.left < 0) return null;
       for (const { scheme, id } of users) {
         stored.push({ permissions: entry.permissions, scheme, id });
       }

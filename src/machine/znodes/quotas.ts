@@ -5,11 +5,11 @@
  */
 
 import { byteText, textBytes } from '../commands/byte-text.js';
-import { parentOf, quotaPath } from './znode-path.js';
+import { limitsName, type Place, quotaPath, quotaTopOf, statsName } from './znode-path.js';
 import type { Znode, ZnodeTree } from './znode-tree.js';
 
-const limitsName = '/zookeeper_limits';
-const statsName = '/zookeeper_stats';
+/** What is needed to find a quota. */
+type QuotaTree = Pick<ZnodeTree, 'find' | 'quotaTopAt'>;
 
 /** Only this much of a node is read, bytes. zkCli writes less than 150. */
 const textBytesMax = 256;
@@ -21,8 +21,8 @@ export interface Growth {
 }
 
 /** Whether this change of a node would exceed a hard limit. */
-export function exceedsQuota(tree: ZnodeTree, path: string, growth: Growth): boolean {
-  const quota = quotaOf(tree, path);
+export function exceedsQuota(tree: ZnodeTree, place: Place, growth: Growth): boolean {
+  const quota = quotaOf(tree, place);
   if (quota === null) return false;
   const exceeds = (usage: keyof Growth, limitName: string): boolean => {
     const limit = numberIn(quota.limits, limitName);
@@ -31,9 +31,20 @@ export function exceedsQuota(tree: ZnodeTree, path: string, growth: Growth): boo
   return exceeds('count', 'countHardLimit') || exceeds('bytes', 'byteHardLimit');
 }
 
+/** The path of the subtree around a node, if its usage is above a soft limit; else null. */
+export function softQuotaExceeded(tree: QuotaTree, place: Place): string | null {
+  const quota = quotaOf(tree, place);
+  if (quota === null) return null;
+  const exceeds = (usage: keyof Growth): boolean => {
+    const limit = numberIn(quota.limits, usage);
+    return limit >= 0 && numberIn(quota.stats, usage) > limit;
+  };
+  return exceeds('count') || exceeds('bytes') ? quota.top : null;
+}
+
 /** Adds the change of a node to the usage of its quota, if it has one. */
-export function countUsage(tree: ZnodeTree, path: string, { count, bytes }: Growth): void {
-  const stats = quotaOf(tree, path)?.stats;
+export function countUsage(tree: ZnodeTree, place: Place, { count, bytes }: Growth): void {
+  const stats = quotaOf(tree, place)?.stats;
   if (stats === undefined) return;
   const before = { count: numberIn(stats, 'count'), bytes: numberIn(stats, 'bytes') };
   store(tree, stats, { count: before.count + count, bytes: before.bytes + bytes });
@@ -41,22 +52,16 @@ export function countUsage(tree: ZnodeTree, path: string, { count, bytes }: Grow
 
 /** If a node with this path holds the usage of a quota: how many nodes `beginUsage` reads. */
 export function measuredNodes(tree: ZnodeTree, path: string): number {
-  const top = isForUsage(path) ? topOf(tree, path) : undefined;
+  const topPath = quotaTopOf(path, statsName);
+  const top = topPath === null ? undefined : tree.find(topPath);
   return top === undefined ? 0 : tree.countDescendants(top);
-}
-
-function isForUsage(path: string): boolean {
-  return path.endsWith(statsName) && path.startsWith(`${quotaPath}/`);
-}
-
-function topOf(tree: ZnodeTree, statsPath: string): Znode | undefined {
-  return tree.find(statsPath.slice(quotaPath.length, -statsName.length));
 }
 
 /** If this new node is for the usage of a quota, measures the subtree and stores the result. */
 export function beginUsage(tree: ZnodeTree, stats: Znode): void {
-  if (!isForUsage(stats.path)) return;
-  const top = topOf(tree, stats.path);
+  const topPath = quotaTopOf(stats.path, statsName);
+  if (topPath === null) return;
+  const top = tree.find(topPath);
   const usage = { count: 0, bytes: 0 };
   const add = ({ dataBytes }: Znode): void => {
     usage.count += 1;
@@ -70,15 +75,12 @@ export function beginUsage(tree: ZnodeTree, stats: Znode): void {
 }
 
 /** The quota of the nearest node, from this one upwards, that has one. */
-function quotaOf(tree: ZnodeTree, path: string): { limits: Znode; stats: Znode } | null {
-  if (tree.find(quotaPath)?.children === 0) return null;
-  for (let top = path; top !== '/'; top = parentOf(top)) {
-    const limits = tree.find(quotaPath + top + limitsName);
-    if (limits === undefined) continue;
-    const stats = tree.find(quotaPath + top + statsName);
-    return stats === undefined ? null : { limits, stats };
-  }
-  return null;
+function quotaOf(tree: QuotaTree, place: Place) {
+  const top = tree.quotaTopAt(place);
+  if (top === null) return null;
+  const limits = tree.find(quotaPath + top + limitsName) as Znode;
+  const stats = tree.find(quotaPath + top + statsName);
+  return stats === undefined ? null : { top, limits, stats };
 }
 
 /** Reads a number from a text such as `count=5,bytes=-1=;byteHardLimit=9`; −1: there is none. */

@@ -24,10 +24,13 @@ import {
 import { allows, permission, storedAcl } from './acl.js';
 import { beginUsage, countUsage, exceedsQuota, measuredNodes } from './quotas.js';
 import { fixedPaths, isValidPath, parentOf, sequenceSuffix } from './znode-path.js';
-import { Znode, type ZnodeTree } from './znode-tree.js';
+import { loadOf, Znode, type ZnodeTree } from './znode-tree.js';
 
 /** ZooKeeper's longest time to live, milliseconds. */
 export const ttlMillisMax = 2 ** 40 - 1;
+
+/** Most ephemeral nodes of a session, by `loadOf`. Its end deletes them all at once. */
+export const ephemeralLoadMax = 25_000;
 
 /** The kinds of events, by ZooKeeper's numbers. */
 export const eventType = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
@@ -52,6 +55,8 @@ export interface WriteContext {
   readonly isPermitted: ((need: Need) => boolean) | null;
   /** How many more nodes the whole command may scan for new quotas. */
   readonly scans: { left: number };
+  /** See `storedAcl`. */
+  readonly authChars: { left: number };
   /** Operations add their events here. */
   readonly events: ZnodeEvent[];
 }
@@ -87,11 +92,11 @@ function needOf(op: ZnodeOp): Need {
 /** Deletes a node without children, without any check. */
 export function remove(context: Pick<WriteContext, 'tree' | 'zxid' | 'events'>, node: Znode): void {
   const { tree, events } = context;
-  const parent = tree.own(tree.find(parentOf(node.path)) as Znode);
+  const parent = tree.own(tree.find(node.place.parent?.path ?? '/') as Znode);
   parent.children -= 1;
   parent.pzxid = context.zxid;
   tree.remove(node);
-  countUsage(tree, node.path, { count: -1, bytes: -node.dataBytes });
+  countUsage(tree, node.place, { count: -1, bytes: -node.dataBytes });
   events.push({ type: eventType.deleted, node }, { type: eventType.childrenChanged, node: parent });
 }
 
@@ -101,7 +106,7 @@ function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
   const hasTtl = mode === createMode.ttl || mode === createMode.ttlSequential;
   const isKnown = mode <= createMode.ttlSequential && hasTtl === ttlMillis > 0;
   if (!isKnown || ttlMillis > ttlMillisMax || !hasParent(op.path)) return zkError.badArguments;
-  const acl = storedAcl(op.acl, session.identities);
+  const acl = storedAcl(op.acl, session.identities, context.authChars);
   if (acl === null) return zkError.invalidAcl;
   const found = permittedParent(context, op.path, permission.create);
   if (typeof found === 'number') return found;
@@ -110,7 +115,11 @@ function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
   if (tree.find(path) !== undefined) return zkError.nodeExists;
   if (found.owner !== 0) return zkError.noChildrenForEphemerals;
   const growth = { count: 1, bytes: data?.length ?? 0 };
-  if (exceedsQuota(tree, path, growth)) return zkError.quotaExceeded;
+  const place = { path, parent: found.place };
+  if (exceedsQuota(tree, place, growth)) return zkError.quotaExceeded;
+  if (isEphemeral(mode) && tree.ephemeralLoadOf(session.id) + loadOf(path) > ephemeralLoadMax) {
+    return zkError.quotaExceeded;
+  }
   const measured = measuredNodes(tree, path);
   if (measured > context.scans.left) return zkError.quotaExceeded;
   context.scans.left -= measured;
@@ -119,17 +128,16 @@ function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
   parent.children += 1;
   parent.creates = (parent.creates + 1) | 0;
   parent.pzxid = context.zxid;
-  const node = new Znode(path, newFields(context, op), tree.share(acl));
+  const node = new Znode(place, newFields(context, op), tree.share(acl));
   tree.add(node, data);
   beginUsage(tree, node);
-  countUsage(tree, path, growth);
+  countUsage(tree, place, growth);
   context.events.push({ type: eventType.created, node });
   context.events.push({ type: eventType.childrenChanged, node: parent });
   return node;
 }
 
 function newFields({ zxid, timeMillis, session }: WriteContext, { mode, ttlMillis }: CreateZnode) {
-  const isEphemeral = mode === createMode.ephemeral || mode === createMode.ephemeralSequential;
   return {
     czxid: zxid,
     mzxid: zxid,
@@ -139,7 +147,7 @@ function newFields({ zxid, timeMillis, session }: WriteContext, { mode, ttlMilli
     version: 0,
     aversion: 0,
     creates: 0,
-    owner: isEphemeral ? session.id : 0,
+    owner: isEphemeral(mode) ? session.id : 0,
     isContainer: mode === createMode.container,
     ttlMillis,
   };
@@ -150,14 +158,14 @@ function setData(context: WriteContext, op: SetZnodeData): Znode | ZkError {
   const found = permitted(context, op.path, permission.write);
   if (typeof found === 'number') return found;
   const growth = { count: 0, bytes: (op.data?.length ?? 0) - found.dataBytes };
-  if (exceedsQuota(tree, op.path, growth)) return zkError.quotaExceeded;
+  if (exceedsQuota(tree, found.place, growth)) return zkError.quotaExceeded;
   if (!fits(found.version, op)) return zkError.badVersion;
   const node = tree.own(found);
   tree.setData(node, op.data);
   node.version = (node.version + 1) | 0;
   node.mzxid = context.zxid;
   node.mtime = context.timeMillis;
-  countUsage(tree, op.path, growth);
+  countUsage(tree, node.place, growth);
   context.events.push({ type: eventType.dataChanged, node });
   return node;
 }
@@ -177,7 +185,7 @@ function deleteNode(context: WriteContext, op: ZnodeOp & { op: 'delete' }): Znod
 function setAcl(context: WriteContext, op: ZnodeOp & { op: 'setAcl' }): Znode | ZkError {
   const { tree, session } = context;
   if (!isValidPath(op.path)) return zkError.badArguments;
-  const acl = storedAcl(op.acl, session.identities);
+  const acl = storedAcl(op.acl, session.identities, context.authChars);
   if (acl === null) return zkError.invalidAcl;
   const found = permitted(context, op.path, permission.admin);
   if (typeof found === 'number') return found;
@@ -201,6 +209,10 @@ function permittedParent(context: WriteContext, path: string, needed: number): Z
 
 function hasParent(path: string): boolean {
   return path.includes('/') && !path.includes('\0');
+}
+
+function isEphemeral(mode: number): boolean {
+  return mode === createMode.ephemeral || mode === createMode.ephemeralSequential;
 }
 
 function isSequential(mode: number): boolean {

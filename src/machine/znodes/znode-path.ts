@@ -3,14 +3,34 @@
  */
 
 /** The longest path, UTF-16 units. ZooKeeper only limits the size of the request. V8 hashes a
- * string of more than 16,383 by its length alone, so such paths would make every lookup slow. */
+ * string of more than 16,383 by its length alone, so such keys make every lookup in a Map slow. */
 export const pathCharsMax = 16_000;
+
+/** A path, linked to those of its ancestors. V8 keeps the hash of each, so to look them all up
+ * takes time in proportion to the depth. With `parentOf`, that time would be quadratic. */
+export interface Place {
+  readonly path: string;
+  /** Null: this is the root. */
+  readonly parent: Place | null;
+}
 
 /** The node that lists the members. */
 export const configPath = '/zookeeper/config';
 
 /** The node below which quotas are stored. */
 export const quotaPath = '/zookeeper/quota';
+
+/** The names of the two nodes of a quota. */
+export const limitsName = '/zookeeper_limits';
+export const statsName = '/zookeeper_stats';
+
+/** If a node of a quota with this name has this path: the path of the subtree. Otherwise null. */
+export function quotaTopOf(path: string, name: string): string | null {
+  const isOfQuota = path.endsWith(name) && path.startsWith(quotaPath);
+  return isOfQuota && path[quotaPath.length] === '/'
+    ? path.slice(quotaPath.length, -name.length)
+    : null;
+}
 
 /** The nodes that always exist, parents first. */
 export const fixedPaths: readonly string[] = ['/', '/zookeeper', configPath, quotaPath];

@@ -19,22 +19,24 @@ import {
 } from '../keys/value-blocks.js';
 import type { Weight } from '../state-part.js';
 import { charsOf, keyOf } from './acl.js';
+import { limitsName, type Place, pathCharsMax, quotaTopOf } from './znode-path.js';
 import type { ZnodeFields } from './znode-rows.js';
 
 /** Estimated bytes in V8 of a node without its path, and of an entry of an ACL without its id. */
-const nodeCost = 360;
+const nodeCost = 400;
 const aclEntryCost = 150;
 
 /** An ACL that all nodes with equal entries share. */
 export interface SharedAcl {
-  readonly key: string;
+  /** Null: it would be too long for a Map (`pathCharsMax`), so equal ACLs are not found. */
+  readonly key: string | null;
   readonly entries: readonly AclEntry[];
   nodes: number;
 }
 
 /** A node. Only the tree's owner changes it, after `ZnodeTree.own`. */
 export class Znode implements ZnodeFields {
-  readonly path: string;
+  readonly place: Place;
   readonly key: string;
   czxid: number;
   mzxid: number;
@@ -53,8 +55,8 @@ export class Znode implements ZnodeFields {
   /** How often the tree had been frozen when this object was made. */
   epoch = 0;
 
-  constructor(path: string, fields: Readonly<ZnodeFields>, acl: SharedAcl, key = keyOfPath(path)) {
-    this.path = path;
+  constructor(place: Place, fields: Readonly<ZnodeFields>, acl: SharedAcl, key = keyAt(place)) {
+    this.place = place;
     this.key = key;
     this.czxid = fields.czxid;
     this.mzxid = fields.mzxid;
@@ -68,6 +70,10 @@ export class Znode implements ZnodeFields {
     this.isContainer = fields.isContainer;
     this.ttlMillis = fields.ttlMillis;
     this.acl = acl;
+  }
+
+  get path(): string {
+    return this.place.path;
   }
 
   /** A view of its data, valid until the next write. */
@@ -110,8 +116,10 @@ export class ZnodeTree {
   readonly #sorted = new KeyTree<Znode>();
   readonly #values = new ValueBlocks();
   readonly #acls = new Map<string, SharedAcl>();
-  /** The paths of the ephemeral nodes of each session that has any. */
-  readonly #ephemerals = new Map<LeaseId, Set<string>>();
+  /** The ephemeral nodes of each session that has any, and the sum of their `loadOf`. */
+  readonly #ephemerals = new Map<LeaseId, { readonly paths: Set<string>; load: number }>();
+  /** The paths for which limits are stored. */
+  readonly #quotaTops = new Set<string>();
   #ephemeralCount = 0;
   #pathChars = 0;
   #aclBytes = 0;
@@ -172,12 +180,27 @@ export class ZnodeTree {
 
   /** The paths of a session's ephemeral nodes, sorted. */
   ephemeralsOf(session: LeaseId): readonly string[] {
-    return [...(this.#ephemerals.get(session) ?? [])].sort();
+    return [...(this.#ephemerals.get(session)?.paths ?? [])].sort();
+  }
+
+  /** The work to delete a session's ephemeral nodes: the sum of their `loadOf`. */
+  ephemeralLoadOf(session: LeaseId): number {
+    return this.#ephemerals.get(session)?.load ?? 0;
+  }
+
+  /** The nearest path, from this one upwards, for which limits are stored; null: there is none. */
+  quotaTopAt(place: Place): string | null {
+    if (this.#quotaTops.size === 0) return null;
+    for (let at: Place | null = place; at !== null; at = at.parent) {
+      if (this.#quotaTops.has(at.path)) return at.path;
+    }
+    return null;
   }
 
   /** The shared form of an ACL. Give it to a node before you ask for the next one. */
   share(entries: readonly AclEntry[]): SharedAcl {
     const key = entries.map(keyOf).join('');
+    if (key.length > pathCharsMax) return { key: null, entries, nodes: 0 };
     return this.#acls.get(key) ?? { key, entries, nodes: 0 };
   }
 
@@ -202,7 +225,7 @@ export class ZnodeTree {
 
   /** Replaces a node by a copy with this ACL, and returns the copy. */
   withAcl(node: Znode, acl: SharedAcl): Znode {
-    const copy = new Znode(node.path, node, acl, node.key);
+    const copy = new Znode(node.place, node, acl, node.key);
     copy.children = node.children;
     copy.value = node.value;
     copy.epoch = this.#epoch;
@@ -265,20 +288,30 @@ export class ZnodeTree {
 
   #count({ path, owner }: Znode, step: 1 | -1): void {
     this.#pathChars += step * path.length;
+    const top = quotaTopOf(path, limitsName);
+    if (top !== null) this.#quotaTops[step === 1 ? 'add' : 'delete'](top);
     if (owner === 0) return;
     this.#ephemeralCount += step;
-    const paths = this.#ephemerals.get(owner) ?? new Set();
-    if (step === 1) this.#ephemerals.set(owner, paths.add(path));
-    else if (paths.delete(path) && paths.size === 0) this.#ephemerals.delete(owner);
+    const own = this.#ephemerals.get(owner) ?? { paths: new Set(), load: 0 };
+    own.paths[step === 1 ? 'add' : 'delete'](path);
+    own.load += step * loadOf(path);
+    if (own.load === 0) this.#ephemerals.delete(owner);
+    else this.#ephemerals.set(owner, own);
   }
 
   #countAcl(acl: SharedAcl, step: 1 | -1): void {
     acl.nodes += step;
     if (acl.nodes !== (step === 1 ? 1 : 0)) return;
+    this.#aclBytes += step * (acl.entries.length * aclEntryCost + 2 * charsOf(acl.entries));
+    if (acl.key === null) return;
     if (step === 1) this.#acls.set(acl.key, acl);
     else this.#acls.delete(acl.key);
-    this.#aclBytes += step * (acl.entries.length * aclEntryCost + 2 * charsOf(acl.entries));
   }
+}
+
+/** The work to delete a node, in nodes with a short path. */
+export function loadOf(path: string): number {
+  return 1 + Math.floor(path.length / 100);
 }
 
 /** A path without a slash at its end: only the root has one. */
@@ -286,7 +319,7 @@ function stemOf(path: string): string {
   return path === '/' ? '' : path;
 }
 
-function keyOfPath(path: string): string {
+function keyAt({ path }: Place): string {
   if (path === '/') return '';
   const slash = path.lastIndexOf('/');
   return `${path.slice(0, slash)}\u0001${path.slice(slash + 1)}`;

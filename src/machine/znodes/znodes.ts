@@ -30,7 +30,7 @@ import type { Leases } from '../leases/leases.js';
 import { numbersBehind } from '../new-cluster.js';
 import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
-import { charsOf, permission, withIdentities } from './acl.js';
+import { authCharsMax, charsOf, permission, withIdentities } from './acl.js';
 import { applyOp, eventType, remove, type WriteContext, type ZnodeEvent } from './znode-ops.js';
 import { configPath, fixedPaths, isValidPath, parentOf } from './znode-path.js';
 import type { ZnodeRow, ZnodeSession } from './znode-rows.js';
@@ -41,10 +41,6 @@ const znodeSessionsMax = 100_000;
 
 /** The length of a session's password, bytes. */
 export const passwordBytes = 16;
-
-/** How long a container stays after it has lost its last child, milliseconds. ZooKeeper looks for
- * such nodes once a minute. */
-export const containerMillis = 10_000;
 
 /** Estimated bytes of a session in V8, without its lease and the text of its identities. */
 const sessionCost = 500;
@@ -73,6 +69,8 @@ export type ReadableTree = Pick<
   | 'childrenOf'
   | 'countDescendants'
   | 'ephemeralsOf'
+  | 'ephemeralLoadOf'
+  | 'quotaTopAt'
 >;
 
 /** What a front end may use. */
@@ -91,6 +89,7 @@ interface ZnodeParts {
   readonly auth: AuthBook;
   readonly stored: { isFull(user: string): boolean };
   readonly members: { readonly newest: { readonly index: Index } | null };
+  readonly policy: { readonly containerMillis: number };
 }
 
 const none: readonly Znode[] = [];
@@ -258,7 +257,17 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
       const [tree, isPermitted] = [this.#tree, this.#permissionsOf(session)];
       const user = isPermitted === null ? undefined : session.caller?.name;
       const isFull = isStateFull || (user !== undefined && this.#parts.stored.isFull(user));
-      const context = { tree, zxid, timeMillis, isFull, scans, session, isPermitted, events: [] };
+      const context = {
+        tree,
+        zxid,
+        timeMillis,
+        isFull,
+        scans,
+        authChars: { left: authCharsMax },
+        session,
+        isPermitted,
+        events: [],
+      };
       if (request.op === 'multi') error = applyAll(context, request.ops, nodes);
       else error = applyOne(context, request as ZnodeOp, nodes);
       if (error === zkError.none) this.#commit(context);
@@ -303,7 +312,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     else if (type !== eventType.childrenChanged) {
       if (ttlMillis > 0) deadlines.set({ id, ttlMillis, endMillis: null });
     } else if (children === 0 && (isContainer || deadlines.get(id) === undefined)) {
-      deadlines.set({ id, ttlMillis: containerMillis, endMillis: null });
+      deadlines.set({ id, ttlMillis: this.#parts.policy.containerMillis, endMillis: null });
     }
   }
 
@@ -352,7 +361,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     const mayEnd = owner !== 0 || row.isContainer || row.ttlMillis > 0;
     if (mayEnd && fixedPaths.includes(path)) return false;
     if (parent !== undefined) parent.children += 1;
-    tree.add(new Znode(path, row, acl), row.data);
+    tree.add(new Znode({ path, parent: parent?.place ?? null }, row, acl), row.data);
     return true;
   }
 }
@@ -393,7 +402,7 @@ function firstTree(): ZnodeTree {
     const parent = tree.find(parentOf(path));
     if (parent !== undefined) parent.children += 1;
     const fields = { ...times, ...counts, owner: 0, isContainer: false };
-    tree.add(new Znode(path, fields, acl), new Uint8Array(0));
+    tree.add(new Znode({ path, parent: parent?.place ?? null }, fields, acl), new Uint8Array(0));
   }
   return tree;
 }
@@ -404,15 +413,15 @@ function* rowsOf(
   deadlines: Iterable<Deadline<string>>,
 ): Generator<ZnodeRow> {
   yield* first;
-  const numbers = new Map<string, number>();
+  const numbers = new Map<SharedAcl, number>();
   for (const leaf of nodes.leaves()) {
     for (const node of leaf) {
-      const { key, entries } = node.acl;
-      if (!numbers.has(key)) {
-        numbers.set(key, numbers.size);
-        yield { kind: 'znodeAcl', entries };
+      const { acl } = node;
+      if (!numbers.has(acl)) {
+        numbers.set(acl, numbers.size);
+        yield { kind: 'znodeAcl', entries: acl.entries };
       }
-      yield rowOf(node, numbers.get(key) as number);
+      yield rowOf(node, numbers.get(acl) as number);
     }
   }
   for (const deadline of deadlines) yield { kind: 'znodeDeadline', ...deadline };

@@ -7,7 +7,7 @@
  * fewer than its minimum.
  */
 
-import { keyHistorySetting } from '../../base/limits.js';
+import { containerSetting, keyHistorySetting } from '../../base/limits.js';
 
 /** The operator's settings. */
 export interface MembershipPolicy {
@@ -32,6 +32,8 @@ export interface MembershipPolicy {
   readonly stuckAfterMillis: number;
   /** Most memory of the history of keys, MiB. The machine reads it by itself. @default 64 */
   readonly historyMib: number;
+  /** How long an empty container znode stays. The machine reads it by itself. @default 10_000 */
+  readonly containerMillis: number;
 }
 
 /** The part of a policy that one log entry sets. Fields that it omits do not change. */
@@ -53,6 +55,7 @@ export const defaultPolicy: MembershipPolicy = Object.freeze({
   shrinkAfterMillis: 3_600_000,
   stuckAfterMillis: 300_000,
   historyMib: keyHistorySetting.initial,
+  containerMillis: containerSetting.initial,
 });
 
 /** The most voters that may be wanted. Each further one costs speed and adds almost no safety. */
@@ -91,6 +94,7 @@ const words: ReadonlyMap<string, Word> = new Map<string, Word>([
     { field: 'stuckAfterMillis', kind: 'duration', least: 1000, most: waitMillisMax },
   ],
   [keyHistorySetting.name, { field: 'historyMib', kind: 'count', ...keyHistorySetting }],
+  [containerSetting.name, { field: 'containerMillis', kind: 'count', ...containerSetting }],
 ]);
 
 /** The word of each field: the inverse of `words`. */

@@ -6,10 +6,11 @@
  * Invariant: a folder that visibly lacks a transaction is refused.
  */
 
+import { existsSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { commandBytesMax } from '../../base/limits.js';
+import { commandBytesMax, containerSetting } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
 import type { AclEntry } from '../../machine/commands/znode-commands.js';
 import { MachineImporting } from '../../machine/importing.js';
@@ -18,9 +19,9 @@ import { numbersBehind } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import { permission } from '../../machine/znodes/acl.js';
 import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
-import { configPath, quotaPath } from '../../machine/znodes/znode-path.js';
+import { configPath, quotaTopOf, statsName } from '../../machine/znodes/znode-path.js';
 import type { ZnodeRow } from '../../machine/znodes/znode-rows.js';
-import { containerMillis, passwordBytes } from '../../machine/znodes/znodes.js';
+import { passwordBytes } from '../../machine/znodes/znodes.js';
 import type { StateBounds } from '../../replica/health/state-quota.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { stateBounds } from '../state-bounds.js';
@@ -54,6 +55,8 @@ export async function importZooKeeper(
   { folder, logDir = folder, withoutLog = false }: ZooKeeperFolders,
   bounds = stateBounds(null) as StateBounds,
 ): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
+  if (!existsSync(folder)) throw refusal(`${folder} does not exist: name ZooKeeper's dataDir`);
+  if (!existsSync(logDir)) throw refusal(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
   const snapshots = reading(folder, () => filesOf(folder, 'snapshot'));
   if (snapshots.length === 0) throw refusal(`${folder} has no snapshot: name ZooKeeper's dataDir`);
   const logs = reading(logDir, () => filesOf(logDir, 'log'));
@@ -161,16 +164,16 @@ function* rowsOf(state: StoredState, zxid: number): Generator<ZnodeRow> {
     const fields = { ...stored, ...kindOf(stored.owner, state), acl: acls.get(acl) as number };
     yield { kind: 'znode', path, data: usageAt(path, state) ?? data, ...fields };
     // A node that still has children at its deadline stays.
-    const ttlMillis = fields.isContainer && fields.creates > 0 ? containerMillis : fields.ttlMillis;
+    const isUsedContainer = fields.isContainer && fields.creates > 0;
+    const ttlMillis = isUsedContainer ? containerSetting.initial : fields.ttlMillis;
     if (ttlMillis > 0) yield { kind: 'znodeDeadline', id: path, ttlMillis, endMillis: null };
   }
 }
 
 /** The usage of a quota, if this is the node for it. It changes without a transaction. */
 function usageAt(path: string, { nodes }: StoredState): Uint8Array | null {
-  const name = '/zookeeper_stats';
-  if (!path.startsWith(`${quotaPath}/`) || !path.endsWith(name)) return null;
-  const top = path.slice(quotaPath.length, -name.length);
+  const top = quotaTopOf(path, statsName);
+  if (top === null) return null;
   let [count, bytes] = [0, 0];
   for (const [each, { data }] of nodes) {
     if (each !== top && !each.startsWith(`${top}/`)) continue;
