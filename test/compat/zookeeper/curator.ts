@@ -1,59 +1,70 @@
 /**
- * The tests of Curator 5.7 and its recipes. They mostly sleep, so several run at once, each with a
- * server of its own (ZooKeeperServerEmbeddedAdapter.java). `TESTS=PATTERN` runs some classes.
+ * The tests of Curator 5.7 and its recipes. They mostly sleep, so several processes share them
+ * (SharedTests.java), each with a server of its own (ZooKeeperServerEmbeddedAdapter.java).
+ *
+ * `SAMPLE=4` runs about every fourth test. `TESTS=PATTERN` runs those whose `CLASS.METHOD` matches,
+ * also those that are left out. `SERVER=zookeeper` runs them on ZooKeeper.
  */
 
 import { once } from 'node:events';
 import * as fs from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import type { ServerProcess } from '../../process/servers.js';
 import { digestOf } from '../../zookeeper/random-requests.js';
 import { lightJava } from '../../zookeeper/real-zookeeper.js';
 import type { Check, Stage } from '../stage.js';
-import { chosen, type LeftOut, outputOf } from '../suite.js';
+import { type LeftOut, outputOf } from '../suite.js';
 import { sources } from './programs.js';
 
 const folder = join(sources, 'curator');
-const workers = 6;
+const { SAMPLE = '1', SERVER, TESTS, JOBS } = process.env;
 
-/** Whole classes. */
+/** Curator gives ZooKeeper a short tick, and so allows short timeouts. */
+const env = { ...process.env, QUORATE_ZOOKEEPER_TIMEOUT_MIN: '1000' };
+
+/** Classes, and single tests. */
 const leftOut: LeftOut = {
   'Quorate refuses reconfig': ['TestReconfiguration'],
-  'they need servers that lose their majority': ['TestReadOnly'],
 };
 
-/** Single tests that run, but fail. */
-const failing: LeftOut = {
-  'they let ZooKeeper delete containers and expired nodes within milliseconds': [
-    ...['TestTtlNodes.testBasic', 'TestTtlNodes.testBasicInBackground'],
-    ...[
-      'TestInterProcessMutex',
-      'TestInterProcessMultiMutex',
-      'TestInterProcessSemaphoreMutex',
-    ].map((group) => `${group}.testContainerCleanup`),
-  ],
-};
+/** Compiles our classes. @returns the path of all classes */
+async function compile(stage: Stage): Promise<string> {
+  const classes = stage.path('classes');
+  const theirs = fs.readFileSync(join(folder, 'classpath'), 'utf8');
+  const names = [
+    'SharedTests',
+    ...(SERVER === 'zookeeper' ? [] : ['ZooKeeperServerEmbeddedAdapter']),
+  ];
+  const files = names.map((name) => `test/compat/zookeeper/${name}.java`);
+  await outputOf(['javac', '-d', classes, '-cp', theirs, ...files]);
+  const services = join(classes, 'META-INF/services');
+  fs.mkdirSync(services, { recursive: true });
+  fs.writeFileSync(join(services, 'org.junit.jupiter.api.extension.Extension'), 'SharedTests');
+  return `${classes}:${theirs}`;
+}
 
-/** @returns the name of each test, and whether it has passed */
-async function runClasses(stage: Stage, name: string, classes: readonly string[]) {
-  const server = await stage.servers.place(name);
-  // Curator gives ZooKeeper a short tick, and so allows short timeouts.
-  const settings = ['--zookeeper-timeout-min', '1000', '--zookeeper-super-digest'];
-  await server.start({ flags: ['--leader', ...settings, digestOf('curator-test')] });
-  const classpath = `${stage.path('classes')}:${fs.readFileSync(join(folder, 'classpath'))}`;
-  const java = ['java', ...lightJava, `-Dquorate.port=${server.port}`, '-cp', classpath];
-  const junit = ['org.junit.platform.console.ConsoleLauncher', '--details=flat'];
-  const limit = ['--config', 'junit.jupiter.execution.timeout.default=180s'];
-  const selected = classes.map((each) => `--select-class=${each}`);
-  await once(
-    stage.start(name, [...java, ...junit, '--disable-ansi-colors', ...limit, ...selected]),
-    'exit',
-  );
-  const output = fs.readFileSync(stage.path(`${name}.log`), 'utf8');
-  if (!output.includes('Test run finished')) throw new Error(`${name} has not finished`);
-  const end = /^Finished: .*\[class:[\w.]*\.(\w+)\]\/\[[\w-]+:(\w+).*\n(\s+=> Exception)?/gm;
-  return [...output.matchAll(end)].map(([, group, test, fault]) => {
-    return { test: `${group}.${test}`, isOk: fault === undefined };
-  });
+/** Runs tests on a server until none is left. */
+async function work(stage: Stage, { name, port }: ServerProcess, classpath: string) {
+  const left = Object.values(leftOut).flat();
+  const properties = Object.entries({
+    'java.io.tmpdir': stage.servers.folder,
+    'quorate.port': port,
+    'quorate.node': process.execPath,
+    'quorate.program': resolve('bin/quorate.js'),
+    'tests.results': stage.path('results'),
+    'tests.chosen': TESTS ?? `^(?!(${left.join('|')})\\b)`,
+    'tests.sample': SAMPLE,
+    'junit.jupiter.extensions.autodetection.enabled': true,
+    'junit.jupiter.execution.timeout.default': '300s',
+  }).map(([key, value]) => `-D${key}=${value}`);
+  const files = fs.readFileSync(join(folder, 'files'), 'utf8');
+  const found = files.matchAll(/src\/test\/java\/(.*\/(?:Test\w+|BasicTests))\.java/g);
+  const classes = [...found].map(([, path = '']) => `--select-class=${path.replaceAll('/', '.')}`);
+  const junit = ['org.junit.platform.console.ConsoleLauncher', '--details=none', ...classes.sort()];
+  const java = ['java', ...lightJava, ...properties, '-cp', classpath];
+  const [code] = await once(stage.start(name, [...java, ...junit], { env }), 'exit');
+  const hasEnded = fs.readFileSync(stage.path(`${name}.log`), 'utf8').includes('Test run finished');
+  if (code !== 0 && !hasEnded) throw new Error(`${name} has not finished`);
 }
 
 /** See the head of the file. */
@@ -61,28 +72,22 @@ export const curator: Check = {
   needs: ['javac', join(folder, 'classpath')],
   serverNames: [],
   run: async (stage) => {
-    const adapter = 'test/compat/zookeeper/ZooKeeperServerEmbeddedAdapter.java';
-    const classpath = fs.readFileSync(join(folder, 'classpath'), 'utf8');
-    await outputOf(['javac', '-d', stage.path('classes'), '-cp', classpath, adapter]);
-    const files = fs.readFileSync(join(folder, 'files'), 'utf8');
-    const found = files.matchAll(/src\/test\/java\/(.*\/(Test\w+|BasicTests))\.java/g);
-    const all = new Map(
-      [...found].map(([, path = '', name = '']) => [name, path.replaceAll('/', '.')]),
-    );
-    const classes = chosen([...all.keys()].sort(), leftOut).map((name) => all.get(name) as string);
-    const runs = Array.from({ length: Math.min(workers, classes.length) }, (_, worker) =>
-      runClasses(
-        stage,
-        `curator${worker}`,
-        classes.filter((_each, at) => at % workers === worker),
-      ),
-    );
-    const results = (await Promise.all(runs)).flat();
-    const failed = results.filter(({ isOk }) => !isOk).map(({ test }) => test);
-    const known = Object.values(failing).flat();
-    const others = failed.filter((test) => !known.includes(test));
-    if (others.length > 0) throw new Error(`these tests failed: ${others.join(' ')}`);
-    const passed = results.length - failed.length;
-    return `${passed} of its own tests passed; ${failed.length} failed for known reasons`;
+    const classpath = await compile(stage);
+    fs.mkdirSync(stage.path('results'));
+    const flags = ['--leader', '--zookeeper-super-digest', digestOf('curator-test')];
+    for (let at = 0; at < Number(JOBS || 12); at++) {
+      await (await stage.servers.place(`curator${at}`)).start({ flags, environment: env });
+    }
+    await Promise.all(stage.servers.all.map((server) => work(stage, server, classpath)));
+    const results = fs.readdirSync(stage.path('results')).map((test) => {
+      const result = fs.readFileSync(stage.path(`results/${test}`), 'utf8');
+      return `${test}: ${result || 'failed to end'}`;
+    });
+    const failed = results.filter((text) => /(^\S+: |\n)failed /.test(text));
+    const passed = results.filter((text) => !failed.includes(text) && text.includes(': passed'));
+    const counts = `${passed.length} of its own tests passed`;
+    if (failed.length === 0 && passed.length > 0) return counts;
+    const faults = failed.map((text) => text.replace(/^\tat (org\.junit|java).*\n/gm, ''));
+    throw new Error(`${counts}, and ${failed.length} failed:\n${faults.join('\n')}`);
   },
 };

@@ -37,7 +37,7 @@ export const kazoo: Check = {
     const run = (...words: string[]) => outputOf([...pytest, ...words], { cwd, env });
     const all = (await run('--collect-only')).match(/^\w+\.py::\S+$/gm) ?? [];
     const names = chosen([...new Set(all)], leftOut);
-    const output = await run('--tb=short', '--disable-warnings', ...names);
+    const output = await run('--tb=short', '--show-capture=no', '--disable-warnings', ...names);
     return `of its own tests, ${/\d+ passed(, \d+ skipped)?/.exec(output)?.[0]}`;
   },
 };

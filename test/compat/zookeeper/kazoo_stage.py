@@ -1,11 +1,15 @@
 """A plugin of pytest for kazoo.ts. It lets kazoo's harness start Quorate in place of ZooKeeper."""
 
+import logging
 import os
 import socket
 import subprocess
 import time
 
 from kazoo.testing.common import ManagedZooKeeper
+
+# Some tests leave clients running. Their warnings would bury the report.
+logging.getLogger().addHandler(logging.NullHandler())
 
 PORTS = os.environ["SERVER_PORTS"].split(",")
 
