@@ -35,8 +35,9 @@ export function scannedMax(size: number): number {
 export const keyHistorySetting = { name: 'history-mib', initial: 64, least: 1, most: 1_000_000 };
 
 /** The policy setting for how long a container znode stays after it has lost its last child,
- * milliseconds. ZooKeeper looks for such nodes once a minute. */
-export const containerSetting = { name: 'container-ms', initial: 10_000, least: 1, most: 1e9 };
+ * milliseconds. ZooKeeper looks for such nodes once a minute. A shorter time can stop Curator's
+ * `LeaderLatch`: version 5.7 waits for ever if its container is gone when it reconnects. */
+export const containerSetting = { name: 'container-ms', initial: 60_000, least: 1, most: 1e9 };
 
 /** Most records in one append command. */
 export const batchRecordsMax = 10_000;

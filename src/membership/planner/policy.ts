@@ -32,7 +32,7 @@ export interface MembershipPolicy {
   readonly stuckAfterMillis: number;
   /** Most memory of the history of keys, MiB. The machine reads it by itself. @default 64 */
   readonly historyMib: number;
-  /** How long an empty container znode stays. The machine reads it by itself. @default 10_000 */
+  /** How long an empty container znode stays. The machine reads it by itself. @default 60_000 */
   readonly containerMillis: number;
 }
 
