@@ -124,6 +124,31 @@ test('a user gets nothing from the session or the idempotency key of another', (
     await ann.closed;
   }));
 
+test('a consumer ends with its permission, and the empty prefix allows all keys', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('keys', ''), may('streams', 's'), may('groups', 'g')]);
+    await using client = await library(stage, { user: 'ann', password });
+    await client.append('job', { stream: 's' });
+    const revoked = client.consume({ stream: 's', group: 'g' }, () => revoke(stage, 'groups', 'g'));
+    assert.is(await outcome(revoked), 'PERMISSION_DENIED');
+    await (await client.elect('e', 'ann')).proclaim('again');
+    assert.is((await client.range({ prefix: '' })).keys.length, 1);
+    await client.watch({ prefix: '', initial: true }).next();
+  }));
+
+test('a read of a lease that waits shows no key that another user attaches meanwhile', () =>
+  withStage({}, async (stage) => {
+    const { operator } = stage;
+    await stage.addUser('ann', []);
+    await using ann = await nativeStream(stage.address, await stage.token('ann'));
+    const { id: lease } = await operator.lease({ ttlMillis: 600_000 });
+    ann.post({ type: 'seen', id: 0, index: (await operator.status()).appliedIndex + 3 });
+    const read = ann.ask({ type: 'lease', lease, withKeys: true, consistency: 'stale' });
+    await ann.ask({ type: 'status' });
+    for (const key of ['a', 'b', 'c']) await operator.put(key, '', { lease });
+    assert.is((await read).type, 'refused');
+  }));
+
 test('a call that waits for a lock ends with its permission, and leaves the queue', () =>
   withStage({}, async (stage) => {
     await stage.addUser('ann', [may('locks', 'l')]);

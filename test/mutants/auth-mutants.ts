@@ -266,8 +266,8 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/front/native/native-connection.ts',
     from: 'showsData ? this.#deps.access.denial(request, null) : null',
     to: 'null as ErrorInfo | null',
-    killer: inWorlds,
-    why: 'a follower answers a read after the entry that revokes it',
+    killer: ofLogins('attaches meanwhile'),
+    why: 'a user sees the keys of another, which were attached to a lease during its read',
   },
   {
     name: 'auth-link-for-any-user',

@@ -380,7 +380,7 @@ export class NativeConnection {
     const meter = this.#deps.meterOf(type);
     const begun = meter.begin();
     const done = (read: Outcome<ClientReply>): void => {
-      // The read may have waited for the entry that revokes its permission.
+      // The permissions or the keys of a lease may have changed while the read waited.
       const showsData = read.ok || errorTable[read.error.code].retry === 'never';
       const error = showsData ? this.#deps.access.denial(request, null) : null;
       const outcome = error === null ? read : ({ ok: false, error } as const);

@@ -119,7 +119,9 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
   #allows(rights: Rights, wanted: Access): boolean {
     if ('range' in wanted) {
       const { from, end } = spanOf(wanted.range);
-      const span = rights.spans(wanted.access, wanted.range.space).spanWith(from);
+      // No name is empty, and the permission for all names begins at the byte 0.
+      const first = from === '' && wanted.range.end !== null ? '\0' : from;
+      const span = rights.spans(wanted.access, wanted.range.space).spanWith(first);
       return span !== null && (span.end === null || (end !== null && end <= span.end));
     }
     // Its end would delete znodes.

@@ -195,10 +195,10 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return new Uint8Array(0);
 }
 
-/** The range of all names with a prefix. No name begins with the byte 0. */
+/** The range of all names with a prefix. */
 export function prefixed(space: Space, prefix: string): NameRange {
   const key = utf8Bytes(prefix);
-  return { space, key: prefix === '' ? Uint8Array.of(0) : key, end: prefixEnd(key) };
+  return { space, key, end: prefixEnd(key) };
 }
 
 /** The need to be a consumer of a group, or to delete it. */
