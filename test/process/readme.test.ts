@@ -11,8 +11,9 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { zooKeeperJar } from '../zookeeper/real-zookeeper.js';
 import { terminalMaker } from './commands.js';
-import { commandsOf, readmeBlocks } from './readme.js';
+import { commandsOf, type ReadmeBlock, readmeBlocks } from './readme.js';
 import { Running } from './running.js';
 import { within } from './servers.js';
 
@@ -61,7 +62,8 @@ function plain(text: string): string {
 
 test('every command of a newcomer works, and prints what the README shows', async () => {
   let printed = '';
-  for (const block of readmeBlocks().filter(({ section }) => section !== 'Deploy')) {
+  for (const block of readmeBlocks()) {
+    if (block.section === 'Deploy' || isForOtherClients(block)) continue;
     const cwd = block.section === 'Use' ? program : clone;
     if (block.language === 'js') fs.writeFileSync(path.join(program, 'backup.mjs'), block.text);
     else if (block.language === 'text') assert.is(plain(printed), plain(block.text));
@@ -77,6 +79,26 @@ test('every command of a newcomer works, and prints what the README shows', asyn
       }
     }
   }
+});
+
+function isForOtherClients({ section, language }: ReadmeBlock): boolean {
+  return section === 'Quorate' && language === 'sh';
+}
+
+test("etcd's and ZooKeeper's commands write to that cluster", async () => {
+  if (!fs.existsSync(zooKeeperJar) || spawnSync('which', ['etcdctl']).status !== 0) {
+    console.log('skipped: etcdctl or ZooKeeper is not installed (make etcd-deps zookeeper-deps)');
+    return;
+  }
+  // The server that was killed may not be back yet.
+  const targets = environment['QUORATE_TARGETS'] ?? 'localhost:5555,localhost:5556';
+  // Debian's library lacks the script, which only starts this class.
+  const zkCli = `java -cp ${zooKeeperJar} org.apache.zookeeper.ZooKeeperMain`;
+  for (const command of readmeBlocks().filter(isForOtherClients).flatMap(commandsOf)) {
+    await run(clone, command.replace('localhost:5555', targets).replace('zkCli.sh', zkCli));
+  }
+  assert.match(await run(clone, 'node bin/quorate.js get shape'), 'round');
+  assert.match(await run(clone, 'node bin/quorate.js zk get /shape'), 'square');
 });
 
 /** On a terminal of its own, for Ctrl-C reaches all processes of a command there. */
