@@ -49,5 +49,6 @@ export const leftOut: LeftOut = {
     'clientv3/TestKVPutError',
     'integration/TestV3StorageQuotaAPI',
   ],
+  'it expects that both servers of a new cluster of two vote': ['lease/TestLeaseWithRequireLeader'],
   'it gives the servers different quotas': ['integration/TestV3StorageQuotaApply'],
 };

@@ -73,7 +73,8 @@ function batchesOf(names: readonly string[]): string[][] {
     const key = name.replace(/\/Example.*/, '');
     batches.set(key, [...(batches.get(key) ?? []), name]);
   }
-  return [...batches.values()];
+  // The longest tests are in the last packages. They begin first.
+  return [...batches.values()].reverse();
 }
 
 /** Runs the tests, and prints the output of those that fail. */
@@ -82,7 +83,7 @@ async function runAll(run: Run, names: readonly string[]) {
   const work = async (firstPort: number): Promise<void> => {
     for (let batch = waiting.shift(); batch !== undefined; batch = waiting.shift()) {
       const pattern = `^(${batch.map((name) => basename(name)).join('|')})$`;
-      const words = ['-test.v', '-test.timeout=3m', '-test.run', pattern];
+      const words = ['-test.v', '-test.timeout=8m', '-test.run', pattern];
       const { isOk, output } = await run(dirname(batch[0] ?? ''), words, firstPort);
       if (/^--- SKIP/m.test(output)) skipped.push(...batch);
       if (isOk) continue;

@@ -51,6 +51,7 @@ type member struct {
 
 	// Other servers connect to this, so that a test can cut them off.
 	peerListener net.Listener
+	accepting    sync.WaitGroup
 	mutex        sync.Mutex
 	cutOff       map[*member]bool
 	peers        map[net.Conn]bool
@@ -161,6 +162,7 @@ func (m *member) start() {
 	listener, err := net.Listen("tcp", m.PeerURLs[0].Host)
 	must(err)
 	m.peerListener = listener
+	m.accepting.Add(1)
 	go m.acceptPeers(listener)
 }
 
@@ -200,6 +202,7 @@ func (m *member) end(ask func()) {
 	}
 	ask()
 	<-m.ended
+	m.accepting.Wait()
 	m.pool = nil
 }
 
@@ -343,6 +346,7 @@ func (m *member) refuse(other *member, isCut bool) {
 }
 
 func (m *member) acceptPeers(listener net.Listener) {
+	defer m.accepting.Done()
 	for {
 		connection, err := listener.Accept()
 		if err != nil {
