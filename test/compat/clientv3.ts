@@ -66,7 +66,7 @@ async function compile(stage: Stage): Promise<ReadonlyMap<string, string>> {
 /** Runs one test program in the folder of its package. */
 type Run = (program: string, words: readonly string[], firstPort?: number) => Promise<Ending>;
 
-/** The names for each process. A test has its own, but the examples of a package share a cluster. */
+/** The names for each process. A test has its own. The examples of a package share one. */
 function batchesOf(names: readonly string[]): string[][] {
   const batches = new Map<string, string[]>();
   for (const name of names) {
