@@ -109,7 +109,7 @@ test('too many requests are refused, repeated or delayed', async () => {
   const outcomes = await many(() => etcd.outcome('KV/Range', { key: bytes('a') }));
   assert.equal([...new Set(outcomes)], ['ok', 'too many requests']);
   // Each of these gets through in the end, but not faster than the limit allows.
-  for (const call of [() => zk.call({ op: 'exists', path: '/a' }), () => native.get('a')]) {
+  for (const call of [() => zk.call({ op: 'exists', path: '/a' }), () => native.put('a', '1')]) {
     const start = performance.now();
     await many<unknown>(call, 30);
     assert.ok(performance.now() - start > 400);

@@ -43,7 +43,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'audit-write-of-closed-connection-missed',
     file: 'src/front/zookeeper/connection.ts',
-    from: ".audited?.('unknown')",
+    from: "?.audited?.('unknown')",
     to: '',
     killer: atServer('the audit log has'),
     why: 'a client hides its change by leaving at once',
