@@ -3,8 +3,8 @@
  * attacks first an idle listener, and then the server. The attacker takes its share of the machine
  * in both rounds, so the difference is what the server spends on it. The goal is less than a tenth.
  *
- * The arguments name the attacks (all; flood-attacks.ts). CONNECTIONS (10,000) stay silent, or SENDERS
- * (100) send as fast as they can. Each round is measured for SECONDS (5), after WARMUP (3).
+ * The arguments name the attacks (all; flood-attacks.ts). CONNECTIONS (10,000) stay silent, or
+ * SENDERS (100) send as fast as they can. Each round is measured for SECONDS (5), after WARMUP (3).
  * That of `silent` takes six times as long, because the server closes such connections after 30 s.
  */
 
