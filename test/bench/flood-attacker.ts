@@ -19,10 +19,12 @@ if (name === undefined) {
 } else attack(attacks[name] as (typeof attacks)[string]);
 
 function attack({ starts, next }: (typeof attacks)[string]): void {
+  // Each attack has its own address, because the server remembers those of floods. Other clients
+  // use 127.0.0.1. Only Linux has more loopback addresses.
+  const localAddress = `127.0.0.${2 + Object.keys(attacks).indexOf(name as string)}`;
   let opened = 0;
   const open = (at: number, connected: () => void): void => {
-    // Other clients use 127.0.0.1. Only Linux has more loopback addresses.
-    const to = { host: '127.0.0.1', port: Number(port), localAddress: '127.0.0.2', noDelay: true };
+    const to = { host: '127.0.0.1', port: Number(port), localAddress, noDelay: true };
     const socket = connect(to, () => {
       socket.write(starts[at % starts.length] as Uint8Array);
       if (next !== undefined) pour(socket, next());
