@@ -25,6 +25,12 @@ const env = { ...process.env, QUORATE_ZOOKEEPER_TIMEOUT_MIN: '1000' };
 /** Classes, and single tests. */
 const leftOut: LeftOut = {
   'Quorate refuses reconfig': ['TestReconfiguration'],
+  'it needs an empty container for 70 s; ZooKeeper keeps that only because it is restarted': [
+    'TestLeaderLatch.testWithCircuitBreaker',
+  ],
+  'it expects two servers to need each other, but only one of them votes': [
+    'TestReadOnly.testReadOnly',
+  ],
   'they expect a node to expire within 20 ms, but Quorate may take 250 ms more': ['TestTtlNodes'],
 };
 

@@ -8,11 +8,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { freePort } from '../../process/free-port.js';
-import type { Check } from '../stage.js';
+import { askWord } from '../../zookeeper/zk-client.js';
+import type { Check, Stage } from '../stage.js';
 
 /** It has its own folder, because it brings a newer Java. */
 const folder = `${process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools')}-solr`;
 const program = join(folder, 'bin/solr');
+
+/** Solr 10.0 takes every new connection for a new session, and may then hang (SOLR-18298). So the
+ * leader must not be its server. */
+async function leadWithoutClients({ servers }: Stage): Promise<void> {
+  const lists = await Promise.all(servers.all.map(({ address }) => askWord(address, 'cons')));
+  const unused = servers.all.filter((_, at) => !lists[at]?.includes('sid='));
+  if (unused.includes(await servers.leader())) return;
+  await (await servers.client()).transferLeader(unused[0]?.name);
+}
 
 /** See the head of the file. */
 export const solr: Check = {
@@ -47,6 +57,7 @@ export const solr: Check = {
     await stage.until('Solr', isLive);
     await create('orders');
     await add('orders', 'tea');
+    await leadWithoutClients(stage);
     await stage.withoutLeader(async () => {
       await stage.until('Solr', isLive);
       await create('invoices');
