@@ -158,7 +158,9 @@ test('a call that waits for a lock ends with its permission, and leaves the queu
       client.metadata.set('authorization', await stage.token('ann'));
       const { lease } = await client.call('GrantLease', { ttl_millis: 600_000 });
       const changes = stage.operator.watch({ prefix: 'lock/', revision: 3 });
-      const waiting = client.call('Lock', { name: 'l', lease }).catch(failureText);
+      const waiting = client
+        .call('Lock', { name: 'l', lease, wait_millis: 20_000 })
+        .catch(failureText);
       await changes.next();
       await revoke(stage, 'locks', 'l');
       assert.match(await waiting, /^PERMISSION_DENIED/);

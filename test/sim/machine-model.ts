@@ -260,8 +260,12 @@ export class MachineModel {
       if (tag.sequence < session.acknowledged) return `refused REPLY_FORGOTTEN ${index} `;
       return session.replies.get(tag.sequence) as string;
     }
+    // The library uses up the number of a failed write with an empty transaction.
+    const isFiller = command.op === 'txn' && command.success.length === 0;
     const isDenied =
-      session.isGuest && !this.auth.admitsGuest(command.op === 'append' ? 'streams' : 'keys');
+      session.isGuest &&
+      !isFiller &&
+      !this.auth.admitsGuest(command.op === 'append' ? 'streams' : 'keys');
     const word = isDenied ? deniedWord(index, command) : this.#do(index, term, command);
     session.replies.set(tag.sequence, word);
     session.next += 1;
