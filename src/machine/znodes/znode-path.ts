@@ -20,8 +20,10 @@ export const configPath = '/zookeeper/config';
 /** The node below which quotas are stored. */
 export const quotaPath = '/zookeeper/quota';
 
-/** The names of the two nodes of a quota. */
+/** The name of the node with the limits of a quota. */
 export const limitsName = '/zookeeper_limits';
+
+/** The name of the node with its usage. */
 export const statsName = '/zookeeper_stats';
 
 /** If a node of a quota with this name has this path: the path of the subtree. Otherwise null. */
