@@ -133,8 +133,8 @@ const watches: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-watch-ended-for-good',
     file: watch,
-    from: 'this.#call.fail(etcdErrors.stopped);',
-    to: 'this.#call.fail(etcdErrors.noLeader);',
+    from: 'GrpcError = etcdErrors.stopped',
+    to: 'GrpcError = etcdErrors.noLeader',
     killer: watchStart,
     why: "Go's client gives up its watches at a server that has just started",
   },
