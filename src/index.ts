@@ -20,7 +20,7 @@ export type { Lease } from './client/calls/lease.js';
 export type { Leadership, Lock } from './client/calls/lock-calls.js';
 export type { Client } from './client/client.js';
 export { connect } from './client/connect.js';
-export type { ConnectOptions, LocalServer } from './client/options.js';
+export type { ConnectOptions, LocalServer, TlsOptions } from './client/options.js';
 export type {
   AppendOpOptions,
   AppendOptions,

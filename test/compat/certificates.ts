@@ -22,7 +22,8 @@ const kazoo = `
 import sys
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
-client = KazooClient(sys.argv[1], use_ssl=True, ca="ann-ca.crt", certfile="ann.crt", keyfile="ann.key")
+files = dict(ca="ann-ca.crt", certfile="ann.crt", keyfile="ann.key")
+client = KazooClient(sys.argv[1], use_ssl=True, **files)
 client.start(timeout=30)
 with client.Lock("/ann/locks/one"):
     print("locked")
