@@ -11,6 +11,7 @@ import { type Credentials, Gate, Pass } from '../../src/front/base/gate.js';
 import { LocalState } from '../../src/front/base/local-state.js';
 import { ServerSession } from '../../src/front/base/server-session.js';
 import { guarded } from '../../src/front/grpc/guarded-calls.js';
+import { NativeAccess } from '../../src/front/native/native-access.js';
 import {
   type Call,
   type StreamMethod,
@@ -98,6 +99,24 @@ test('a server that has just started does not take authentication for off', () =
   const cluster = new Cluster();
   cluster.log.push(enable);
   assert.is(admitted(cluster.server()), 'UNAUTHENTICATED');
+});
+
+test('a server that has just started passes on no native change unchecked', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  const request = { type: 'command', id: 1, command: new Uint8Array(0) } as const;
+  const tag = { session: 1, sequence: 1, acknowledgedBelow: 1 };
+  const changes: readonly Parameters<NativeAccess['mayBegin']>[] = [
+    [request, { op: 'changeAuth', tag: null, change: grant }],
+    [request, { op: 'changeAuth', tag, change: grant }],
+    [{ type: 'setPolicy', id: 1, text: 'voters=1' }, null],
+  ];
+  for (const change of changes) {
+    const access = new NativeAccess(cluster.server(), { certifiedName: 'ann' });
+    assert.not.ok(access.mayBegin(...change), JSON.stringify(change));
+    assert.ok(access.mayBegin({ type: 'status', id: 2 }, null));
+    assert.ok(new NativeAccess(cluster.server(), { isRoot: true }).mayBegin(...change));
+  }
 });
 
 test('a server that is behind accepts a new token and a new permission', () => {

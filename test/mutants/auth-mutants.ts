@@ -254,6 +254,14 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     why: 'a user writes as root, in a session whose number it has guessed',
   },
   {
+    name: 'auth-native-free-after-start',
+    file: native,
+    from: 'return !isChange || this.isRoot || this.#gate.local.hasCaughtUp;',
+    to: 'return true;',
+    killer: atGate('no native change unchecked'),
+    why: 'anyone makes itself root at a server that has just started',
+  },
+  {
     name: 'auth-native-reader-stays',
     file: native,
     from: 'return earlier.some(isLost);',

@@ -141,7 +141,11 @@ export class NativeAccess {
   /** Whether a request may begin without a look at the newest state of the cluster.
    * @param command what it contains, if it is a command */
   mayBegin(request: Checked, command: Command | null): boolean {
-    if (this.#isFree()) return true;
+    if (this.#isFree()) {
+      // After a start, the entry that turns authentication on may not be applied yet.
+      const isChange = command !== null || changes.has(request.type);
+      return !isChange || this.isRoot || this.#gate.local.hasCaughtUp;
+    }
     if (this.#failure !== null) return false;
     const isAboutServers = command === null && rules[request.type as keyof Rules] === toLogIn;
     if (!isAboutServers && !this.#gate.local.hasCaughtUp) return false;
