@@ -438,6 +438,8 @@ export class Http2Connection {
     this.#remove(stream);
     this.#sender.drop(stream.out);
     stream.receiver?.cancelled();
+    // Clients of gRPC end a stream like this when they have the message that they wanted.
+    if (stream.out.hasSentData) return;
     if (this.#nowMillis - stream.openedMillis < briefMillis) this.#limits.reset();
   }
 

@@ -38,6 +38,8 @@ export class OutgoingStream {
   /** It is in the queue of streams that take turns. */
   isWaiting = false;
   isEnded = false;
+  /** A part of its body has been written. */
+  hasSentData = false;
   /** Called when data that had to wait has been sent. */
   drained: () => void = () => undefined;
   /** Called when the last frame has been sent. */
@@ -191,6 +193,7 @@ export class Http2Sender {
       const payload = length === first.length ? first : first.subarray(0, length);
       this.#frames.frame(frameType.data, 0, stream.id, payload);
       this.dataFrames += 1;
+      stream.hasSentData = true;
       if (length === first.length) stream.queue.shift();
       else stream.queue[0] = first.subarray(length);
       left -= length;

@@ -401,6 +401,18 @@ test('a thousand calls may time out together', () => {
   assert.ok(peer.requests.every(({ isCancelled }) => isCancelled));
 });
 
+test("a client may cancel each call after its first message, as etcd's KeepAliveOnce does", () => {
+  const peer = new Http2Peer();
+  const count = allowed(peer, (i) => {
+    peer.send(frame(headers, endHeaders, 2 * i + 1, peer.block(request)));
+    const seen = peer.requests.pop();
+    seen?.stream.respond([':status', '200']);
+    seen?.stream.send(Uint8Array.of(1));
+    return [frame(rstStream, 0, 2 * i + 1, u32(8))];
+  });
+  assert.is(count, Number.POSITIVE_INFINITY);
+});
+
 test('a client may send a PING and WINDOW_UPDATE for each response', () => {
   const peer = new Http2Peer();
   const count = allowed(peer, (i) => {
