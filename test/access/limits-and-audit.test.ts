@@ -17,6 +17,7 @@ import type { nodeClock } from '../../src/transport/api/node-clock.js';
 import { newSecretText } from '../../src/transport/gate/network-secret.js';
 import { AuthClient, bytes, methods } from '../etcd/auth-client.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
+import { encodeRequest } from '../zookeeper/zk-codec.js';
 
 const folder = fs.mkdtempSync(`${tmpdir()}/quorate-audit-`);
 const auditLog = `${folder}/audit.log`;
@@ -172,7 +173,13 @@ test('the audit log has each change, refusal and failed login, and no value', as
   await post('/console/do/write', { changes });
   await post('/console/do/setPolicy', { text: 'voters=3' }, root.token);
   await codeOf(operator.removeMember('nobody'));
-  // The client of this write does not wait for its result.
+  // The clients of these writes do not wait for their results. The first has not logged in.
+  const stranger = await ZkClient.connect(address);
+  const ops = [...'123456'].map((name) => ({ op: 'delete', path: `/${name}` }) as const);
+  stranger.socket.write(
+    Buffer.concat([encodeRequest(1, { op: 'multi', ops }), Buffer.of(1, 0, 0, 0)]),
+  );
+  await stranger.call({ op: 'ping' });
   zk.send({ op: 'delete', path: '/a4' }, () => undefined);
   zk.socket.write(Buffer.alloc(8, 0xff));
   await zk.call({ op: 'ping' });
@@ -202,6 +209,7 @@ test('the audit log has each change, refusal and failed login, and no value', as
     'ann console do/write UNAUTHENTICATED',
     'root console setPolicy policy voters=3 ok',
     'secret native removeMember member nobody NOT_FOUND',
+    ' zookeeper multi znode /1 znode /2 znode /3 znode /4 unknown',
     'ann zookeeper delete znode /a4 unknown',
   ]);
   const remote = lines.filter(({ secret }) => !secret).map(({ from }) => from);

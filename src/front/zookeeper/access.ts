@@ -83,9 +83,12 @@ export class ZooKeeperAccess {
     // The client may log in as another user before the result comes.
     const { protocol, host, caller, isRoot } = this.#pass;
     const actor = { protocol, host, caller, isRoot };
+    const { isLoggedIn } = this;
     return (result) => {
       const need = () => paths.map((path) => toWrite(named('znodes', path)));
-      if (result === 'noAuth') audit.refused(actor, operation, need(), result);
+      // Otherwise a stranger who does not wait for its refusals could crowd out the changes.
+      const isRefused = result === 'noAuth' || (result === 'unknown' && !isLoggedIn);
+      if (isRefused) audit.refused(actor, operation, need(), result);
       else audit.record(actor, operation, paths.map(znodeTarget), result);
     };
   }
