@@ -127,6 +127,15 @@ test('a command needs the permissions at its place in the log', () => {
   assert.is(outcome(bench.put('a', '2')), 'put', 'a command without a caller');
 });
 
+test('the certificate of a deleted user allows nothing', () => {
+  const bench = new Users().enable();
+  const certified = bench.session({ name: 'ann', passwordIndex: 0 });
+  const grant = (): string => certified({ op: 'grantLease', lease: 0, ttlMillis: 9000 });
+  assert.is(grant(), 'leaseGranted');
+  bench.change({ kind: 'deleteUser', user: 'ann' });
+  assert.is(grant(), 'PERMISSION_DENIED');
+});
+
 test('of puts that share an entry, only those without a permission are refused', () => {
   const bench = new Users({ access: 'write', ...range('a', 'c') }).enable();
   const { index: session } = bench.apply({ op: 'registerCaller', caller: bench.ann });

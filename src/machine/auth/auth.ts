@@ -39,6 +39,11 @@ const oldLogin: ErrorInfo = {
   message: 'the password has changed, or the user was deleted: log in again',
 };
 
+const noUser: ErrorInfo = {
+  code: 'PERMISSION_DENIED',
+  message: 'there is no user with the name of this client: add one with quorate user add',
+};
+
 const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the role root' };
 
 /** The names that a user may read and write. */
@@ -62,8 +67,6 @@ class Rights {
     return spans;
   }
 }
-
-const noRights = new Rights([]);
 
 /** See the head of the file. */
 export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
@@ -108,10 +111,11 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     if (name === '') return noLogin;
     const user = users.get(name);
     if (passwordIndex !== 0 && passwordIndex !== user?.passwordIndex) return oldLogin;
-    if (user?.roles.includes(root)) return null;
+    // A certificate outlasts its user.
+    if (user === undefined) return noUser;
+    if (user.roles.includes(root)) return null;
     if (need === 'root') return notRoot;
-    // A certificate may name a user who does not exist.
-    const rights = user === undefined ? noRights : this.#rightsOf(user);
+    const rights = this.#rightsOf(user);
     const missing = withEachLeaseOnce(need).find((one) => !this.#allows(rights, one));
     return missing === undefined ? null : notPermitted(missing);
   }
