@@ -154,6 +154,14 @@ test('each further port follows the same rule', () => {
   }
 });
 
+test('trusted authorities protect every further port but that for metrics', () => {
+  const tls = { certFile: 'c', keyFile: 'k', trustedCaFile: 'ca' };
+  const starts = ['etcdListen', 'zookeeperListen', 'metricsListen'].map(
+    (name) => readConfig({ flags: { ...tls, [name]: '0.0.0.0:1' }, environment: {} }).ok,
+  );
+  assert.equal(starts, [true, true, false]);
+});
+
 test('the secret comes from a flag, the environment, the YAML file, or the program', () => {
   inFolder((folder) => {
     const secretFile = path.join(folder, 'secret.key');

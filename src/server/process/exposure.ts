@@ -31,10 +31,12 @@ const dangers = {
 function unprotected(config: Exposed): readonly [keyof typeof dangers, host: string] | null {
   if (config.secret !== null) return null;
   if (!isLoopbackHost(config.host)) return ['listen', config.host];
-  if (config.trustedCaFile !== null) return null;
+  const withoutTrust = (addresses: readonly string[]): readonly string[] =>
+    config.trustedCaFile === null ? addresses.map(hostOf) : [];
   const further = [
-    ['etcd-listen', config.etcdListen.map(hostOf)],
-    ['zookeeper-listen', config.zookeeperListen.map(hostOf)],
+    ['etcd-listen', withoutTrust(config.etcdListen)],
+    ['zookeeper-listen', withoutTrust(config.zookeeperListen)],
+    // This port has no TLS, so no certificate protects it.
     ['metrics-listen', config.metricsListen === null ? [] : [config.metricsListen.host]],
   ] as const;
   for (const [setting, hosts] of further) {
