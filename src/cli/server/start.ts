@@ -70,7 +70,7 @@ function addSecurityOptions(start: Command): void {
   start
     .option('--tls', "use TLS with the cluster's own certificates (quorate cert new)")
     .option('--auto-tls', 'use TLS with a certificate that clients cannot verify')
-    .option('--cert-file <file>', 'certificate for gRPC and JSON over TLS')
+    .option('--cert-file <file>', 'certificate for TLS, for all clients')
     .option('--key-file <file>', 'private key of this certificate')
     .option('--trusted-ca-file <file>', 'require client certificates signed by these authorities')
     .option('--no-cert-users', 'do not take the name in a client certificate as its user')

@@ -56,7 +56,7 @@ function addRole(role: Command): void {
   const key = ['<name>', 'a key or another name, or with --prefix its beginning'] as const;
   const prefix = ['--prefix', 'all names that begin like this; "" is all names'] as const;
   const on = (): Option =>
-    new Option('--on <kind>', 'what has this name').choices(permissionKinds).default('keys');
+    new Option('--on <kind>', 'the kind of name').choices(permissionKinds).default('keys');
   const access = new Argument('<access>', 'what it allows').choices(['read', 'write', 'readwrite']);
   add(role, 'add', 'add a role without permissions', ['shop']).argument(...name);
   add(role, 'grant', 'allow a role to read or write', [

@@ -58,10 +58,10 @@ function addCluster(page: Exposition, { status, details, revision, meters }: Met
   gauge('last_index', 'Last log entry on this server', status.lastIndex);
   gauge('fault_tolerance', 'How many more voters may fail', status.faultTolerance);
   gauge('alarm', 'Whether a problem needs an operator: 1 or 0', self.alarm !== null);
-  gauge('open', 'Whether strangers are served, by --open: 1 or 0', self.open !== undefined);
+  gauge('open', 'Whether anyone may use this server: 1 or 0', self.open !== undefined);
   page.gauge(
     'quorate_certificate_expiry_timestamp_seconds',
-    'When the first certificate of this kind ends',
+    'When the first certificate of this kind expires',
     (self.certificates ?? []).map(({ of, validUntil }) => [{ of }, validUntil / 1000]),
   );
   gauge('clients', 'Clients connected to this server', self.clients ?? 0);
