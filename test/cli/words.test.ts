@@ -46,7 +46,7 @@ const notNames: ReadonlySet<string> = new Set([
   ...['put key', 'put value', 'get key', 'delete key', 'range prefix', 'watch key', 'txn json'],
   ...['add key', 'work command', 'append data', 'append -c, --content <data>', 'elect value'],
   ...['lock command', 'elect command', 'suggest words', 'set words', 'help command'],
-  ...['set data', 'grant key', 'revoke key'],
+  ...['set data', 'grant name', 'revoke name'],
 ]);
 
 test('an empty word, or one that is not UTF-8, never names anything', () => {

@@ -31,8 +31,10 @@ function server(watchMemoryMax: number) {
       onAuthChanged: () => nothing,
     },
   };
-  const guard = { gate: context, rules: { Watch: 'itself' } } as unknown as Guard;
-  const { service } = guarded(guard, { service: watchService(context as unknown as EtcdContext) });
+  const gate = { ...context, decide: () => null, limits: { watchFault: () => null } };
+  const guard = { gate, rules: { Watch: 'itself' } } as unknown as Guard;
+  const unguarded = watchService({ ...context, gate } as unknown as EtcdContext);
+  const { service } = guarded(guard, { service: unguarded });
   const method = service?.['Watch'] as StreamMethod;
   return { stage, open: () => open(method) };
 }
