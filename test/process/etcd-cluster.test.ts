@@ -210,8 +210,8 @@ test('a dead member is replaced as in etcd: remove, add, start, promote', async 
   await added.start('existing');
   await until('a learner', async () => (await listAt(leader)) === expectedList(added));
   await until('its status', async () => (await added.post('/v3/maintenance/status')).isLearner);
-  const { header, members } = await change('promote', { ID });
-  assert.equal([header !== undefined, members?.length], [true, 3]);
+  const promoted = await change('promote', { ID });
+  assert.equal([promoted.header !== undefined, promoted.members?.length], [true, 3]);
   await until('the line for scripts', async () => added.log.includes('ready to serve client'));
   assert.match((await change('promote', { ID })).message, /can only promote a learner member$/);
   assert.equal([await listAt(added), await idOf(added)], [expectedList(), ID]);

@@ -30,6 +30,7 @@ import {
 } from '../../src/transport/streams/framing.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
+import { sample } from '../soak.js';
 import { recordsAt, type ServerProcess, Servers, statusAt, within } from './servers.js';
 
 /** Three servers that bear it all, one test after the other. */
@@ -277,10 +278,11 @@ test('garbage on the port harms nobody: same leader, same term, same processes',
     Buffer.from('SSH-2.0-OpenSSH_9.2p1\r\n'),
     tlsHandshake(),
     Buffer.concat([Buffer.from('\x13/multistream/1.0.0\n\x07/noise\n'), randomBytes(500)]),
-    Buffer.alloc(0),
+    // A silent connection may stay for 30 s.
+    ...sample([], [Buffer.alloc(0)]),
   ];
   await within(
-    15_000,
+    sample(15_000, 40_000),
     'all handshakes end',
     Promise.all(peerHandshakes.map((g) => say(leader, g))),
   );

@@ -136,7 +136,7 @@ async function checkMonitoring(leader: string, client: ZkClient): Promise<void> 
   assert.match(await askWord(leader, 'conf'), /^(?:[\w.]+=.*\n|membership: \n)+$/);
   assert.match(await askWord(leader, 'cons'), /^ \/127\.0\.0\.1:\d+\[1\]\(queued=0,.*to=30000/);
   assert.match(await askWord(leader, 'dump'), 'Sessions with Ephemerals (0)');
-  assert.match(await askWord(leader, 'srst'), 'not in the whitelist');
+  assert.match(await askWord(leader, 'gtmk'), 'not in the whitelist');
   const page = await fetch(`http://${leader}/commands/mntr`, { headers: { connection: 'close' } });
   const { command, error, znode_count } = (await page.json()) as Record<string, unknown>;
   assert.equal([command, error, znode_count], ['monitor', null, 4]);
