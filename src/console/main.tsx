@@ -14,7 +14,7 @@ import { LoadView } from './load-view.js';
 import { LocksView } from './locks-view.js';
 import { Badge, notice, Problem } from './parts.js';
 import { href, useRoute } from './route.js';
-import { outage, signInByLink, signOut, useLive, useShown } from './server.js';
+import { follow, outage, signInByLink, signOut, useLive, useShown } from './server.js';
 import { SignIn } from './sign-in.js';
 import { StreamsView } from './streams-view.js';
 import { sentence } from './text.js';
@@ -194,3 +194,5 @@ addEventListener('keydown', pressed);
 addEventListener('hashchange', () => void redeemLink());
 await redeemLink();
 render(<Console />, document.body.appendChild(document.createElement('div')));
+// The server can answer while the browser draws the frame.
+void follow();

@@ -130,7 +130,9 @@ function followSoon(millis = 0): void {
 // A hidden page costs the server nothing, and leaves the browser's few connections to others.
 document.addEventListener('visibilitychange', () => followSoon());
 
-async function follow(): Promise<void> {
+/** Opens the event stream now, for all answers that are shown. */
+export async function follow(): Promise<void> {
+  clearTimeout(timer);
   stream.abort();
   const own = new AbortController();
   stream = own;
