@@ -323,7 +323,7 @@ screenshots: build ## Take the pictures of the console for the README; FOLDER=DI
 bench-sessions: build ## 10,000 sessions of ZooKeeper's protocol, on Quorate and ZooKeeper; SESSIONS KILLS
 	@exec $(NODE_TS) test/bench/many-sessions.ts
 
-bench-floods: build ## What attacks cost other clients, 4 minutes; ONLY=idle,pings SECONDS=n
+bench-floods: build ## What attacks cost other clients, 7 minutes; ONLY=idle,pings SECONDS=n
 	@SECONDS=$(SECONDS) exec $(NODE_TS) test/bench/floods.ts $(call quote_each,$(subst $(comma), ,$(ONLY)))
 
 bench-console: build ## The console's first content, and the cost of its readers and of metrics; KEYS CLIENTS ROUNDS SECONDS
