@@ -239,13 +239,17 @@ export class GrpcFront implements Front {
     });
   }
 
-  /** Closes the connections that hold the most. */
+  /** Closes the connections that hold the most, and those that hold nearly as much. Otherwise each
+   * of an attacker's other connections would fill the memory again. */
   #freeMemory(): void {
     const memory = this.#memory;
     // Calls may have ended since the last tick.
     memory.used = [...this.#active].reduce((sum, { heldBytes }) => sum + heldBytes, 0);
-    for (const connection of [...this.#active].sort((a, b) => b.heldBytes - a.heldBytes)) {
-      if (memory.used <= memory.limit) return;
+    if (memory.used <= memory.limit) return;
+    const sorted = [...this.#active].sort((a, b) => b.heldBytes - a.heldBytes);
+    const manyBytes = (sorted[0]?.heldBytes ?? 0) / 2;
+    for (const connection of sorted) {
+      if (memory.used <= memory.limit && connection.heldBytes < manyBytes) return;
       memory.used -= connection.heldBytes;
       memory.overflows += 1;
       connection.cut();
