@@ -19,6 +19,7 @@ import {
 } from './election/election.js';
 import { becomeFollower } from './election/roles.js';
 import { onTransfer } from './election/transfer.js';
+import { idleTicks } from './idle.js';
 import type { Input } from './inputs.js';
 import type {
   Append,
@@ -110,6 +111,11 @@ export class RaftCore {
 
   get term(): Term {
     return this.#state.term;
+  }
+
+  /** See `idleTicks`. */
+  get idleTicks(): number {
+    return idleTicks(this.#state);
   }
 
   /** A copy of this server's status. */

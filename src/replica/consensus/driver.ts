@@ -32,6 +32,10 @@ import type { LogStore } from '../../storage/log/log-store.js';
  */
 const waitingMax = 4096;
 
+/** A server is idle after so many ticks with nothing but heartbeats. It then sleeps through the
+ * ticks that have no work (docs/adr/0099). */
+const busyTicks = 20;
+
 /** A request that the core rejected. */
 export type RefusedRequest = Extract<Effect, { type: 'refused' }>;
 
@@ -48,7 +52,7 @@ export interface DriverEvents {
   roleChanged(role: Role, term: Term, leader: MemberId): void;
   sendSnapshot(to: MemberId): void;
   note(note: CoreNote): void;
-  /** Once a tick, after the core has handled it. */
+  /** Once a tick, after the core has handled it. On an idle server, once a heartbeat. */
   ticked(): void;
   /** Sends a message to a member; false when there is no link to it now. */
   send(message: Message): boolean;
@@ -87,6 +91,10 @@ export class Driver {
   /** How many waiting messages were dropped. */
   #overflows = 0;
   #tickTimer: Timer | null = null;
+  /** Ticks since the last input that was no heartbeat, and no reply to one. */
+  #quietTicks = 0;
+  /** While the timer is set for several ticks: the time of the last one, and their number. */
+  #sleep: { readonly sinceMillis: number; readonly ticks: number } | null = null;
 
   constructor(tickMillis: number, deps: DriverDeps) {
     this.#tickMillis = tickMillis;
@@ -178,9 +186,10 @@ export class Driver {
     this.#wake();
   }
 
-  #scheduleTick(): void {
-    this.#tickTimer = this.#clock.after(this.#tickMillis, () => {
+  #scheduleTick(delayMillis = this.#tickMillis): void {
+    this.#tickTimer = this.#clock.after(delayMillis, () => {
       if (this.#stopped) return;
+      this.#endSleep(Number.POSITIVE_INFINITY);
       // Run the tick after the input that has arrived. So after a pause of this process, heartbeats
       // that wait in the sockets count before the election timeout does.
       this.#clock.afterTurn(() => {
@@ -189,9 +198,44 @@ export class Driver {
         this.#step({ type: 'tick' });
         this.#guarded(() => this.#events.ticked());
         this.#turn();
+        if (this.#ticksToSleep() > 1) this.#planTick(this.#clock.monotonicMillis());
       });
       this.#scheduleTick();
     });
+  }
+
+  #ticksToSleep(): number {
+    return this.#quietTicks < busyTicks ? 1 : this.#core.idleTicks;
+  }
+
+  /** Sets the timer again. @param sinceMillis the time of the last tick */
+  #planTick(sinceMillis: number): void {
+    if (this.#stopped) return;
+    const ticks = this.#ticksToSleep();
+    this.#sleep = ticks > 1 ? { sinceMillis, ticks } : null;
+    this.#tickTimer?.cancel();
+    const dueMillis = sinceMillis + ticks * this.#tickMillis;
+    this.#scheduleTick(Math.max(0, dueMillis - this.#clock.monotonicMillis()));
+  }
+
+  /** Gives the core the ticks that have passed. The last tick of a sleep has work, so it is left to
+   * the timer. @returns their number */
+  #endSleep(sleptMillis: number): number {
+    const ticksMax = (this.#sleep?.ticks ?? 1) - 1;
+    const ticks = Math.min(ticksMax, Math.floor(sleptMillis / this.#tickMillis));
+    this.#sleep = null;
+    for (let i = 0; i < ticks; i++) this.#step({ type: 'tick' });
+    return ticks;
+  }
+
+  /** Handles input that has arrived during a sleep. */
+  #interruptSleep(sinceMillis: number): void {
+    const nowMillis = this.#clock.monotonicMillis();
+    const ticks = this.#endSleep(nowMillis - sinceMillis);
+    this.#turn();
+    if (ticks > 0 && !this.#stopped) this.#guarded(() => this.#events.ticked());
+    // A pause of this process counts as one tick, as on a busy server.
+    this.#planTick(Math.max(sinceMillis + ticks * this.#tickMillis, nowMillis - this.#tickMillis));
   }
 
   #wake(): void {
@@ -199,7 +243,8 @@ export class Driver {
     this.#scheduled = true;
     this.#clock.afterTurn(() => {
       this.#scheduled = false;
-      this.#turn();
+      if (this.#sleep === null) this.#turn();
+      else this.#interruptSleep(this.#sleep.sinceMillis);
     });
   }
 
@@ -226,6 +271,9 @@ export class Driver {
 
   #step(input: Input): void {
     if (this.#stopped) return;
+    const type = input.type === 'message' ? input.message.type : input.type;
+    if (type === 'tick') this.#quietTicks += 1;
+    else if (type !== 'heartbeat' && type !== 'heartbeatReply') this.#quietTicks = 0;
     this.#guarded(() => this.#perform(this.#core.step(input)));
   }
 
