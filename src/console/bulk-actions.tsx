@@ -1,5 +1,6 @@
 /**
- * Exports, imports, copies and deletes many keys. Files have the form of `etcdctl get -w json`.
+ * Exports, imports, copies and deletes many keys or znodes. Files have the form of
+ * `etcdctl get -w json`.
  *
  * Invariant: only the keys that the dialog has counted are changed. A deletion stops at a key that
  * was written since then.
@@ -7,11 +8,11 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Change, Pair, Part } from '../front/console/messages.js';
+import type { Change, Pair, Part, Space } from '../front/console/messages.js';
 import type { Selection } from './key-tree.js';
 import { Answer, Confirm, download, Field, useMayWrite } from './parts.js';
 import { act, ask, type Live } from './server.js';
-import { bytesOf, counted, number, shown, size, textOf } from './text.js';
+import { bytesOf, counted, nounOf, number, shown, size, textOf } from './text.js';
 
 /** What a browser can hold without trouble. */
 const keysMax = 200_000;
@@ -25,7 +26,8 @@ const askedKeysMax = 16;
 type Job = 'Export' | 'Copy' | 'Delete' | 'Import';
 
 /** The buttons for a selection, and their dialogs. */
-export function BulkActions({ selection, clear }: { selection: Selection; clear: () => void }) {
+export function BulkActions(props: { space: Space; selection: Selection; clear: () => void }) {
+  const { space, selection, clear } = props;
   const mayWrite = useMayWrite();
   const [task, setTask] = useState<{ job: Job; load: Load } | null>(null);
   const picker = useRef<HTMLInputElement>(null);
@@ -44,7 +46,7 @@ export function BulkActions({ selection, clear }: { selection: Selection; clear:
             <button
               key={job}
               type="button"
-              onClick={() => setTask({ job, load: (signal) => pairsOf(selection, signal) })}
+              onClick={() => setTask({ job, load: (signal) => pairsOf(space, selection, signal) })}
             >
               {job}…
             </button>
@@ -60,15 +62,22 @@ export function BulkActions({ selection, clear }: { selection: Selection; clear:
         </button>
       )}
       <input ref={picker} type="file" accept=".json" hidden onChange={picked} />
-      {task && <Task {...task} done={clear} close={() => setTask(null)} />}
+      {task && <Task {...task} space={space} done={clear} close={() => setTask(null)} />}
     </>
   );
 }
 
 type Load = (signal: AbortSignal) => Promise<readonly Pair[]>;
 
-function Task(props: { job: Job; load: Load; done: () => void; close: () => void }): VNode {
-  const { job, load, done, close } = props;
+interface TaskProps {
+  readonly space: Space;
+  readonly job: Job;
+  readonly load: Load;
+  readonly done: () => void;
+  readonly close: () => void;
+}
+
+function Task({ space, job, load, done, close }: TaskProps): VNode {
   const [loaded, setLoaded] = useState<Live<readonly Pair[]>>({});
   const [target, setTarget] = useState<string | null>(null);
   const [replaces, setReplaces] = useState(false);
@@ -89,13 +98,14 @@ function Task(props: { job: Job; load: Load; done: () => void; close: () => void
       ? { key, value: null, expected: revision }
       : { key: renamed(key), value, expected: replaces ? null : 0 };
   const run = async (): Promise<string> => {
-    if (job === 'Export') save(pairs);
-    else await writeAll(pairs.map(changeOf));
+    if (job === 'Export') save(space, pairs);
+    // A znode is created before its children, and deleted after them.
+    else await writeAll(space, (job === 'Delete' ? pairs.toReversed() : pairs).map(changeOf));
     done();
-    return `${counted(pairs.length, 'key')} ${results[job]}`;
+    return `${counted(pairs.length, nounOf(space))} ${results[job]}`;
   };
   const isReady = pairs.length > 0 && (job !== 'Copy' || prefix !== source);
-  const title = `${job} ${loaded.value ? counted(pairs.length, 'key') : 'keys'}`;
+  const title = `${job} ${loaded.value ? counted(pairs.length, nounOf(space)) : space}`;
   return (
     <Confirm
       title={title}
@@ -105,7 +115,7 @@ function Task(props: { job: Job; load: Load; done: () => void; close: () => void
       run={run}
       close={close}
     >
-      <p>{effects[job]}</p>
+      <p>{effectOf(job, space)}</p>
       {job === 'Copy' && loaded.value && (
         <Field
           label={source ? `Replace ${shown(source)} by` : 'Put in front of each name'}
@@ -124,7 +134,7 @@ function Task(props: { job: Job; load: Load; done: () => void; close: () => void
       {(job === 'Copy' || job === 'Import') && (
         <label class="row">
           <input type="checkbox" checked={replaces} onChange={() => setReplaces(!replaces)} />
-          Replace keys that exist
+          Replace {space} that exist
         </label>
       )}
     </Confirm>
@@ -133,14 +143,16 @@ function Task(props: { job: Job; load: Load; done: () => void; close: () => void
 
 const results = { Export: 'exported', Copy: 'copied', Delete: 'deleted', Import: 'imported' };
 
-const inSteps = `It takes ${changesMax} keys at a time, so programs may see it half done.`;
-
-const effects = {
-  Export: 'This saves the names and values of these keys in a JSON file, without their leases.',
-  Copy: `This writes the values under new names, without their leases. ${inSteps}`,
-  Delete: `This deletes these keys, and stops if one has changed since now. ${inSteps}`,
-  Import: `This writes the keys of the file. ${inSteps}`,
-};
+function effectOf(job: Job, space: Space): string {
+  const inSteps = `It takes ${changesMax} ${space} at a time, so programs may see it half done.`;
+  const without = `without their ${space === 'keys' ? 'leases' : 'ACLs and sessions'}`;
+  return {
+    Export: `This saves the names and values of these ${space} in a JSON file, ${without}.`,
+    Copy: `This writes the values under new names, ${without}. ${inSteps}`,
+    Delete: `This deletes these ${space}, and stops if one has changed since now. ${inSteps}`,
+    Import: `This writes the ${space} of the file. ${inSteps}`,
+  }[job];
+}
 
 /** The longest prefix of all these sorted keys that ends in a slash. */
 function commonFolder(pairs: readonly Pair[]): string {
@@ -151,7 +163,11 @@ function commonFolder(pairs: readonly Pair[]): string {
 }
 
 /** The keys of a selection with their values, sorted. */
-async function pairsOf(selection: Selection, signal: AbortSignal): Promise<readonly Pair[]> {
+async function pairsOf(
+  space: Space,
+  selection: Selection,
+  signal: AbortSignal,
+): Promise<readonly Pair[]> {
   const chosen = [...selection.values()];
   const single = chosen.filter(({ isPrefix }) => !isPrefix).map(({ name }) => name);
   const asked: { keys: string[]; prefix: string | null }[] = chosen
@@ -162,7 +178,7 @@ async function pairsOf(selection: Selection, signal: AbortSignal): Promise<reado
   let bytes = 0;
   for (const question of asked) {
     for (let from: string | null = ''; from !== null; ) {
-      const part: Part<Pair> = await ask('pairs', { ...question, from }, signal);
+      const part: Part<Pair> = await ask('pairs', { ...question, space, from }, signal);
       from = part.next;
       for (const pair of part.rows) {
         pairs.set(pair.key, pair);
@@ -170,17 +186,17 @@ async function pairsOf(selection: Selection, signal: AbortSignal): Promise<reado
       }
       if (pairs.size <= keysMax && bytes <= bytesMax) continue;
       throw new Error(
-        `the console handles up to ${number(keysMax)} keys and ${size(bytesMax)} at once`,
+        `the console handles up to ${number(keysMax)} ${space} and ${size(bytesMax)} at once`,
       );
     }
   }
   return [...pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-function save(pairs: readonly Pair[]): void {
+function save(space: Space, pairs: readonly Pair[]): void {
   const kvs = pairs.map(({ key, value }) => ({ key: btoa(key), value: btoa(value) }));
   const url = URL.createObjectURL(new Blob([JSON.stringify({ kvs }, null, 1)]));
-  download(url, 'keys.json');
+  download(url, `${space}.json`);
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }
 
@@ -194,15 +210,15 @@ async function pairsInFile(file: File): Promise<readonly Pair[]> {
 }
 
 /** Rejects with an error that says how far it came. */
-async function writeAll(all: readonly Change[]): Promise<void> {
+async function writeAll(space: Space, all: readonly Change[]): Promise<void> {
   for (let at = 0; at < all.length; ) {
     let bytes = 0;
     const changes = all.slice(at, at + changesMax).filter(({ key, value }, place) => {
       bytes += key.length + (value?.length ?? 0);
       return place === 0 || bytes <= batchBytesMax;
     });
-    const progress = `${number(at)} of ${counted(all.length, 'key')} are done`;
-    await act('write', { changes }).catch(({ message }) => {
+    const progress = `${number(at)} of ${counted(all.length, nounOf(space))} are done`;
+    await act('write', { space, changes }).catch(({ message }) => {
       throw new Error(`${message}. ${progress}`);
     });
     at += changes.length;

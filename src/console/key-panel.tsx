@@ -8,7 +8,7 @@ import type { KeyView, Space, VersionRow } from '../front/console/messages.js';
 import { Answer, Badge, Confirm, Empty, Facts } from './parts.js';
 import { hrefWith } from './route.js';
 import { act, ask, type Live, useLive } from './server.js';
-import { duration, roughly, shown, size } from './text.js';
+import { duration, nounOf, roughly, shown, size } from './text.js';
 import { ValueEditor } from './value-editor.js';
 import { Difference, Value } from './value-view.js';
 
@@ -47,7 +47,7 @@ export function KeyPanel(props: Named & { readonly mayWrite: boolean }): VNode {
 }
 
 function Key(props: Named & { readonly mayWrite: boolean; readonly view: KeyView }): VNode {
-  const { name, mayWrite, view } = props;
+  const { space, name, mayWrite, view } = props;
   const [newest] = view.versions;
   const current = useValue(props, newest);
   const exists = newest?.bytes != null;
@@ -56,7 +56,7 @@ function Key(props: Named & { readonly mayWrite: boolean; readonly view: KeyView
   // The revision whose value the operator sees, which may be a moment old.
   const now = { value: current.value ?? '', revision: exists ? (current.revision ?? 0) : 0 };
   const remove = () =>
-    act('write', { changes: [{ key: name, value: null, expected: doing?.revision ?? 0 }] });
+    act('write', { space, changes: [{ key: name, value: null, expected: doing?.revision ?? 0 }] });
   const { lease } = view;
   const left =
     lease && `${lease.id}, ${duration(lease.remainingMillis)} of ${duration(lease.ttlMillis)} left`;
@@ -89,13 +89,13 @@ function Key(props: Named & { readonly mayWrite: boolean; readonly view: KeyView
         />
       )}
       {doing?.what === 'edit' ? (
-        <ValueEditor name={name} now={now} close={close} />
+        <ValueEditor space={space} name={name} now={now} close={close} />
       ) : exists ? (
         <Answer to={current}>{(bytes) => <Value bytes={bytes} />}</Answer>
       ) : (
         <Empty>{newest ? 'This key was deleted.' : 'It does not exist.'}</Empty>
       )}
-      {props.space === 'keys' && newest && <History {...props} now={now} />}
+      {space === 'keys' && newest && <History {...props} now={now} />}
       {doing?.what === 'delete' && (
         <Confirm
           title={`Delete ${shown(name)}?`}
@@ -105,8 +105,10 @@ function Key(props: Named & { readonly mayWrite: boolean; readonly view: KeyView
           close={close}
         >
           <p>
-            Programs that watch this key see the deletion. You can restore it from its history,
-            until that is compacted.
+            Programs that watch this {nounOf(space)} see the deletion.{' '}
+            {space === 'keys'
+              ? 'You can restore it from its history, until that is compacted.'
+              : 'It cannot be undone.'}
           </p>
         </Confirm>
       )}
@@ -148,7 +150,7 @@ function History(props: HistoryProps): VNode {
 
 /** What a write has changed. */
 function Version(props: HistoryProps & { readonly at: number }): VNode {
-  const { name, view, at, mayWrite, now } = props;
+  const { space, name, view, at, mayWrite, now } = props;
   const version = view.versions[at] as VersionRow;
   const after = useValue(props, version);
   const before = useValue(props, view.versions[at + 1]);
@@ -169,7 +171,10 @@ function Version(props: HistoryProps & { readonly at: number }): VNode {
               verb="Restore"
               close={() => setReplaced(null)}
               run={() =>
-                act('write', { changes: [{ key: name, value, expected: replaced.revision }] })
+                act('write', {
+                  space,
+                  changes: [{ key: name, value, expected: replaced.revision }],
+                })
               }
             >
               <p>The old value is written as a new revision. This changes:</p>

@@ -8,7 +8,7 @@ import type { Failure, FolderRow, Hit, Space } from '../front/console/messages.j
 import { Answer, Empty, Problem } from './parts.js';
 import { hrefWith } from './route.js';
 import { ask, useLive } from './server.js';
-import { counted, number, shown, size } from './text.js';
+import { counted, nounOf, number, shown, size } from './text.js';
 
 /** A search ends at this number of results. */
 const hitsMax = 1000;
@@ -101,6 +101,7 @@ function Row(props: { list: ListProps; row: FolderRow; parent: string; isOnly: b
     if (leadsThere) setOpen(true);
   }, [list.current]);
   const name = shown((key ?? prefix ?? '').slice(parent.length)) || '(no name)';
+  const withAllBelow = list.space === 'znodes' ? `${key}/` : prefix;
   const toggle = {
     type: 'button',
     'aria-expanded': isOpen,
@@ -109,7 +110,7 @@ function Row(props: { list: ListProps; row: FolderRow; parent: string; isOnly: b
   return (
     <li>
       <div class={`line ${key === list.current ? 'current' : ''}`}>
-        <Check list={list} name={key ?? prefix ?? ''} isPrefix={key === null} />
+        <Check list={list} name={withAllBelow ?? key ?? ''} isPrefix={withAllBelow !== null} />
         {key === null && (
           <button class="name folder" {...toggle}>
             {name}
@@ -135,7 +136,6 @@ function Row(props: { list: ListProps; row: FolderRow; parent: string; isOnly: b
 }
 
 function Check({ list, name, isPrefix }: { list: ListProps; name: string; isPrefix: boolean }) {
-  if (list.space !== 'keys') return null;
   const id = `${isPrefix} ${name}`;
   const isBelow = [...list.selection].some(([other, one]) => {
     return one.isPrefix && other !== id && name.startsWith(one.name);
@@ -194,9 +194,9 @@ function Results(list: ListProps): VNode {
     <>
       <div class="card-head">
         <output class="muted">
-          {counted(hits.length, 'result')} in {counted(scanned, list.space.slice(0, -1))}. {state}
+          {counted(hits.length, 'result')} in {counted(scanned, nounOf(list.space))}. {state}
         </output>
-        {hits.length > 0 && list.space === 'keys' && (
+        {hits.length > 0 && (
           <button type="button" onClick={() => list.select(new Map(all))}>
             Select all
           </button>

@@ -11,7 +11,7 @@ import { KeyList, type Selection } from './key-tree.js';
 import { Choice, Empty, useMayWrite } from './parts.js';
 import { go, useRoute } from './route.js';
 import { useLive } from './server.js';
-import { bytesOf, counted, textOf } from './text.js';
+import { bytesOf, counted, nounOf, textOf } from './text.js';
 import { NewKey } from './value-editor.js';
 
 /** The view. */
@@ -19,7 +19,7 @@ export function KeysView(): VNode {
   const { key = '', q = '', space: named } = useRoute().params;
   const space: Space = named === 'znodes' ? named : 'keys';
   const cluster = useLive('cluster', {}).value;
-  const mayWrite = useMayWrite() && space === 'keys';
+  const mayWrite = useMayWrite();
   const [selection, select] = useState<Selection>(new Map());
   const [isAdding, setAdding] = useState(false);
   const choose = (chosen: Space): void => {
@@ -32,7 +32,7 @@ export function KeysView(): VNode {
     <>
       <div class="headline">
         <h1>{space === 'keys' ? 'Keys' : 'Znodes'}</h1>
-        <p>{counted(count ?? 0, space.slice(0, -1))}. Changes appear as they happen.</p>
+        <p>{counted(count ?? 0, nounOf(space))}. Changes appear as they happen.</p>
       </div>
       <div class="toolbar">
         <input
@@ -54,10 +54,10 @@ export function KeysView(): VNode {
             choose={choose}
           />
         )}
-        {space === 'keys' && <BulkActions selection={selection} clear={() => select(new Map())} />}
+        <BulkActions space={space} selection={selection} clear={() => select(new Map())} />
         {mayWrite && (
           <button type="button" class="primary" onClick={() => setAdding(true)}>
-            New key
+            New {nounOf(space)}
           </button>
         )}
       </div>
@@ -72,13 +72,13 @@ export function KeysView(): VNode {
         />
         {key === '' ? (
           <div class="card">
-            <Empty>Choose a {space.slice(0, -1)} to see it.</Empty>
+            <Empty>Choose a {nounOf(space)} to see it.</Empty>
           </div>
         ) : (
           <KeyPanel key={`${space} ${key}`} space={space} name={key} mayWrite={mayWrite} />
         )}
       </div>
-      {isAdding && <NewKey near={key} close={() => setAdding(false)} />}
+      {isAdding && <NewKey space={space} near={key} close={() => setAdding(false)} />}
     </>
   );
 }

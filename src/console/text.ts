@@ -2,7 +2,7 @@
  * Turns bytes, numbers and times into text for people. Bytes are strings with one character each.
  */
 
-import type { RevisionTime } from '../front/console/messages.js';
+import type { RevisionTime, Space } from '../front/console/messages.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -86,4 +86,9 @@ export function sentence(line: string): string {
   const isName = /^\S*[\d_.=-]/.test(line);
   const text = isName ? line : line.charAt(0).toUpperCase() + line.slice(1);
   return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+/** What one entry of a tree is called. */
+export function nounOf(space: Space): string {
+  return space.slice(0, -1);
 }

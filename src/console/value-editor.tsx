@@ -1,15 +1,16 @@
 /**
- * Edits the value of a key, and creates keys.
+ * Edits the value of a key or a znode, and creates them.
  *
  * Invariant: a value is saved only over the one that the operator has seen in the difference.
  */
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Space } from '../front/console/messages.js';
 import { Confirm, Field } from './parts.js';
 import { go } from './route.js';
 import { act } from './server.js';
-import { bytesOf, hexOf, isPlainText, shown, textOf } from './text.js';
+import { bytesOf, hexOf, isPlainText, nounOf, shown, textOf } from './text.js';
 import { Difference } from './value-view.js';
 
 /** The value of a key at its last write. Revision 0: it does not exist. */
@@ -26,8 +27,13 @@ function fromHex(text: string): string | null {
 }
 
 /** Edits a value: as text, or in hex if a text field would change its bytes. */
-export function ValueEditor(props: { name: string; now: Stored; close: () => void }): VNode {
-  const { name, now, close } = props;
+export function ValueEditor(props: {
+  space: Space;
+  name: string;
+  now: Stored;
+  close: () => void;
+}): VNode {
+  const { space, name, now, close } = props;
   const [first] = useState(now);
   const isText = isPlainText(first.value);
   const [text, setText] = useState(() =>
@@ -39,6 +45,7 @@ export function ValueEditor(props: { name: string; now: Stored; close: () => voi
   const value = isText ? bytesOf(text) : fromHex(text);
   const save = async (): Promise<string> => {
     const line = await act('write', {
+      space,
       changes: [{ key: name, value, expected: replaced?.revision ?? 0 }],
     });
     close();
@@ -47,8 +54,8 @@ export function ValueEditor(props: { name: string; now: Stored; close: () => voi
   const warning = (stored: Stored) =>
     stored.revision !== first.revision && (
       <p class="note warn" role="alert">
-        Someone has {stored.revision === 0 ? 'deleted' : 'changed'} this key since you began to
-        edit. Saving replaces their change.
+        Someone has {stored.revision === 0 ? 'deleted' : 'changed'} this {nounOf(space)} since you
+        began to edit. Saving replaces their change.
       </p>
     );
   return (
@@ -93,17 +100,28 @@ export function ValueEditor(props: { name: string; now: Stored; close: () => voi
 }
 
 /** Creates a key. Its name begins with the folder of the key `near`. */
-export function NewKey({ near, close }: { near: string; close: () => void }): VNode {
-  const [name, setName] = useState(textOf(near.slice(0, near.lastIndexOf('/') + 1)) ?? '');
+export function NewKey(props: { space: Space; near: string; close: () => void }): VNode {
+  const { space, near, close } = props;
+  const folder = textOf(near.slice(0, near.lastIndexOf('/') + 1));
+  const [name, setName] = useState(folder || (space === 'znodes' ? '/' : ''));
   const [text, setText] = useState('');
   const create = async (): Promise<string> => {
     const key = bytesOf(name);
-    const line = await act('write', { changes: [{ key, value: bytesOf(text), expected: 0 }] });
+    const line = await act('write', {
+      space,
+      changes: [{ key, value: bytesOf(text), expected: 0 }],
+    });
     go({ key });
     return line;
   };
   return (
-    <Confirm title="New key" verb="Create" isReady={name !== ''} run={create} close={close}>
+    <Confirm
+      title={`New ${nounOf(space)}`}
+      verb="Create"
+      isReady={name !== ''}
+      run={create}
+      close={close}
+    >
       <Field label="Name" value={name} change={setName} />
       <label class="field">
         Value
@@ -115,7 +133,10 @@ export function NewKey({ near, close }: { near: string; close: () => void }): VN
           onInput={(event) => setText(event.currentTarget.value)}
         />
       </label>
-      <p class="muted">If the key exists already, nothing is written.</p>
+      <p class="muted">
+        If it exists already, nothing is written.
+        {space === 'znodes' && ' It gets the ACL of its parent.'}
+      </p>
     </Confirm>
   );
 }

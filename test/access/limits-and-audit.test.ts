@@ -169,8 +169,8 @@ test('the audit log has each change, refusal and failed login, and no value', as
   await zk.call({ op: 'getData', path: '/a4' });
   using root = await new AuthClient(address).logIn('root', password);
   const changes = [{ key: 'c', value, expected: null }];
-  await post('/console/do/write', { changes }, root.token);
-  await post('/console/do/write', { changes });
+  await post('/console/do/write', { space: 'keys', changes }, root.token);
+  await post('/console/do/write', { space: 'keys', changes });
   await post('/console/do/setPolicy', { text: 'voters=3' }, root.token);
   await codeOf(operator.removeMember('nobody'));
   // The clients of these writes do not wait for their results. The first has not logged in.

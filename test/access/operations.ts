@@ -114,6 +114,7 @@ export const nativeCommands: { readonly [Op in Command['op']]: Row<Fields<Comman
   skipRevisions: ['root', { revision: 1 }],
   setPolicy: ['a server', { words: [], expectedIndex: null }],
   writeZnodes: ['a server', { isFull: false, writes: [] }],
+  editZnodes: ['a server', { isSuper: true, edits: [] }],
   expireLeases: ['a server', { term: 1, leaseMillis: 1 }],
   raiseVersion: ['a server', { version: 1 }],
   checkState: ['a server', {}],

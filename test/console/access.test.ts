@@ -17,6 +17,7 @@ import {
 import { type Browsable, keyQuestions } from '../../src/front/console/key-questions.js';
 import type { Failure } from '../../src/front/console/messages.js';
 import { Tickets } from '../../src/front/console/tickets.js';
+import { zkError } from '../../src/machine/commands/znode-commands.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { newSecretText } from '../../src/transport/gate/network-secret.js';
 import { AuthClient } from '../etcd/auth-client.js';
@@ -24,7 +25,7 @@ import { ZkClient } from '../zookeeper/zk-client.js';
 import { ConsoleStage } from './console-stage.js';
 
 const root = { space: 'keys', prefix: '', from: '' } as const;
-const write = { changes: [{ key: 'a', value: 'changed', expected: null }] };
+const write = { space: 'keys', changes: [{ key: 'a', value: 'changed', expected: null }] };
 
 /** The statuses of a question about servers, one about keys, an event stream and a write. */
 function tryAll(stage: ConsoleStage, headers: Record<string, string> = {}) {
@@ -70,7 +71,7 @@ test('malformed and large requests fail alone, and streams are limited', async (
     ['ask/key', { space: 'keys', key: '\u0100' }, 400],
     ['ask/leases', { from: '9'.repeat(20) }, 400],
     ['ask/load', { minutes: 1e9 }, 400],
-    ['do/write', { changes: [{ key: '', value: '', expected: null }] }, 400],
+    ['do/write', { space: 'keys', changes: [{ key: '', value: '', expected: null }] }, 400],
     ['do/transfer', { name: 'x'.repeat(1000) }, 400],
     ['do/remove', { name: '\0\n\ud800' }, 400],
     ['do/setPolicy', { text: '\0=\ud800' }, 400],
@@ -164,11 +165,37 @@ test('the ACL of a znode hides its data and its children', async () => {
   assert.equal(rows, [{ key: '/open', excerpt: 'needle' }]);
   const below = await stage.ask('search', { space, text: '', from: '/closed' });
   assert.equal([below.rows.length, below.scanned], [2, 2], 'only the children of /zookeeper');
+  const exported = await stage.ask('pairs', { space, keys: [], prefix: '/', from: '/closed' });
+  assert.is(exported.rows.length, 2, 'the same two');
   assert.is(await stage.status('/console/ask/value', { space, key: '/closed', revision: 0 }), 403);
   assert.is(
     await stage.status('/console/ask/folder', { space, prefix: '/closed/', from: '' }),
     403,
   );
+});
+
+test('ACLs protect znodes from changes by all but a signed-in operator', async () => {
+  const secret = newSecretText();
+  for (const [options, status] of [
+    [{}, 403],
+    [{ secret }, 200],
+  ] as const) {
+    await using stage = await ConsoleStage.start({ console: 'write', ...options });
+    if (status === 200) {
+      const [, token] = (await stage.client.consoleLink()).split('#token=');
+      stage.headers = { 'x-console-session': await stage.json('/console/sign-in', { token }) };
+    }
+    const zk = await ZkClient.connect(stage.address);
+    const acl = [{ perms: 1, scheme: 'world', id: 'anyone' }];
+    await zk.call({ op: 'create', path: '/fixed', acl });
+    for (const key of ['/fixed', '/fixed/child']) {
+      const changes = [{ key, value: 'v', expected: null }];
+      assert.is(await stage.status('/console/do/write', { space: 'znodes', changes }), status);
+    }
+    const { error } = await zk.call({ op: 'setData', path: '/fixed/child', data: '' });
+    assert.is(error, status === 200 ? zkError.noAuth : zkError.noNode, 'the ACL of its parent');
+    zk.close();
+  }
 });
 
 test('a search that is out of time does not name a hidden znode as its next place', async () => {
@@ -177,7 +204,7 @@ test('a search that is out of time does not name a hidden znode as its next plac
   const places = [...Array.from({ length: 999 }, (_, at) => `hidden/${1000 + at}`), 'open', 'z'];
   const walk: Browsable['walk'] = (_, from, take) => {
     const shown = (place: string): string => (place.startsWith('hidden') ? '' : place);
-    places.every((place) => place < from || take(place, shown(place), new Uint8Array(0)));
+    places.every((place) => place < from || take(place, shown(place), new Uint8Array(0), 0));
   };
   const { search } = keyQuestions({ walk } as Browsable);
   const args = new Args({ space: 'znodes', text: 'x', from: '' });

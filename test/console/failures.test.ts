@@ -200,6 +200,24 @@ visit('Keys: znodes appear in the same way', 'keys', async () => {
   await sees('ephemeral');
   await zk.call({ op: 'setData', path: '/brokers/7', data: '{"port":9093}' });
   await page.locator('.token-literal', { hasText: '9093' }).waitFor();
+  await button('Edit').click();
+  await page.getByLabel('Value', { exact: true }).fill('edited');
+  await button('Review changes').click();
+  await confirm('9093', 'Saved with zxid');
+  await button('New znode').click();
+  await page.getByLabel('Name', { exact: true }).fill('/brokers/8');
+  await confirm('ACL of its parent', 'persistent');
+  await page.getByLabel('Select /brokers/', { exact: true }).check();
+  await button('Export…').click();
+  const saving = page.waitForEvent('download');
+  await confirm('/brokers/8', '3 znodes exported');
+  await page.getByLabel('Select /brokers/', { exact: true }).check();
+  await button('Delete…').click();
+  await confirm('/brokers/8', '3 znodes deleted');
+  await page.locator('[type=file]').setInputFiles(await (await saving).path());
+  await confirm('/brokers/8', '3 znodes imported');
+  await page.getByRole('link', { name: '7', exact: true }).click();
+  await sees(/^edited$/);
   zk.close();
 });
 

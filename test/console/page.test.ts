@@ -68,7 +68,10 @@ soak('another page can neither read, write, frame nor rebind the console', async
   const page = await openPage(browser, `http://evil.example:${port}/`, faults);
   other.close().closeAllConnections();
   assert.match(faults.join(), /frame-ancestors/);
-  const body = JSON.stringify({ changes: [{ key: 'a', value: 'b', expected: null }] });
+  const body = JSON.stringify({
+    space: 'keys',
+    changes: [{ key: 'a', value: 'b', expected: null }],
+  });
   const attempts = await page.evaluate(`Promise.allSettled([
     fetch('${own}/console/events'),
     fetch('${own}/console/do/write', { method: 'POST', body: '${body}', mode: 'no-cors' }),

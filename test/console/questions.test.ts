@@ -59,7 +59,7 @@ test('folders, exports and searches come in parts, with each key once', async ()
     keys.join(),
   );
   assert.is(
-    names(await whole((from) => stage.ask('pairs', { keys: [], prefix, from }))),
+    names(await whole((from) => stage.ask('pairs', { space: 'keys', keys: [], prefix, from }))),
     keys.join(),
   );
   const search = (text: string) => whole((from) => stage.ask('search', { space, text, from }));
@@ -87,7 +87,7 @@ test('a write happens only over what was seen, and keeps the lease', async () =>
   const { client } = stage;
   const { revision } = await client.put('w', 'old', { ttlMillis: 600_000 });
   const write = (value: string | null, expected: number) =>
-    stage.json('/console/do/write', { changes: [{ key: 'w', value, expected }] });
+    stage.json('/console/do/write', { space: 'keys', changes: [{ key: 'w', value, expected }] });
   for (const [value, expected] of [
     ['x', 0],
     ['x', revision - 1],
@@ -139,6 +139,36 @@ test('znodes are listed by their parents, and their paths are UTF-8', async () =
   assert.equal((await list('/')).at(-1), { key, prefix: `${key}/`, count: 250, bytes: 1 });
   assert.is((await list(`${key}/`)).length, 250);
   assert.is(await stage.ask('value', { space: 'znodes', key, revision: 0 }), 'd');
+});
+
+test('znodes are exported with all below them, and changed all or not at all', async () => {
+  const space = 'znodes';
+  const write = (...changes: readonly (readonly [string, string | null, number | null])[]) =>
+    stage.json('/console/do/write', {
+      space,
+      changes: changes.map(([key, value, expected]) => ({ key, value, expected })),
+    });
+  const below = (prefix: string) =>
+    whole((from) => stage.ask('pairs', { space, keys: [], prefix, from }));
+  const shown = async () => (await below('/e/')).map(({ key, value }) => `${key}=${value}`).sort();
+  assert.match(await write(['/e/a/b', '1', 0], ['/e-x/y', '2', 0], ['/e0/y', '3', 0]), 'saved');
+  const before = ['/e/a/b=1', '/e/a=', '/e='];
+  assert.equal(await shown(), before);
+  const revision = (await below('/e/a/b/'))[0]?.revision ?? 0;
+  for (const [code, ...change] of [
+    ['CONFLICT', '/e/a/b', '', 0],
+    ['CONFLICT', '/e/a/b', null, revision - 1],
+    ['CONFLICT', '/e/a', null, null],
+    ['NOT_FOUND', '/e/none', null, null],
+    ['NOT_FOUND', '/e'.repeat(11), '', 0],
+    ['BAD_REQUEST', 'e', '', 0],
+    ['BAD_REQUEST', '/e/\xff', '', 0],
+  ] as const) {
+    assert.is((await write(['/e/new/child', '', 0], change)).code, code, String(change));
+    assert.equal(await shown(), before);
+  }
+  await write(['/e/a/b', null, revision], ['/e/a', 'last', revision]);
+  assert.equal(await shown(), ['/e/a=last', '/e=']);
 });
 
 test('a followed answer with very long keys is an error, and does not end the server', async () => {

@@ -76,8 +76,8 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'console-search-names-hidden-place',
     file: 'src/front/console/key-questions.ts',
-    from: '(isHidden || !isEnough())',
-    to: '!isEnough()',
+    from: "if (key !== '') isEnough",
+    to: 'isEnough',
     killer: access('does not name a hidden znode'),
     why: 'the place at which a search goes on is a protected path',
   },
@@ -96,6 +96,14 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
     to: 'if (false) {',
     killer: { file: 'console/questions.test.ts', test: 'only over what was seen' },
     why: 'an edit replaces a change that the operator has never seen',
+  },
+  {
+    name: 'console-ignores-acls-for-writes',
+    file: 'src/front/console/actions.ts',
+    from: 'isSuper: means.isSignedIn',
+    to: 'isSuper: true',
+    killer: access('ACLs protect znodes from changes'),
+    why: 'anyone changes protected znodes',
   },
 ];
 

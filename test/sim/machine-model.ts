@@ -248,7 +248,7 @@ export class MachineModel {
     if (command.op === 'renewLeases' || command.op === 'expireLeases') {
       return this.#lease(index, term, command);
     }
-    if (command.op === 'setAlarm' || command.op === 'setListings') {
+    if (command.op === 'setAlarm' || command.op === 'setListings' || command.op === 'editZnodes') {
       throw new Error(`no world sends ${command.op}`);
     }
     const { tag } = command;

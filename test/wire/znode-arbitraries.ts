@@ -5,6 +5,7 @@
 import * as fc from 'fast-check';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import type {
+  EditZnodes,
   WriteZnodes,
   ZnodeOp,
   ZnodeReply,
@@ -51,9 +52,15 @@ const request: fc.Arbitrary<ZnodeRequest> = fc.oneof(
 const connection = { attachment: counter, sequence: counter };
 
 /** Every command that writes znodes. */
-export function znodeCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<WriteZnodes> {
+export function znodeCommand(
+  tag: fc.Arbitrary<SessionTag | null>,
+): fc.Arbitrary<WriteZnodes | EditZnodes> {
   const writes = few(fc.record({ session: leaseId, ...connection, request }));
-  return fc.record({ op: is('writeZnodes'), tag, isFull: fc.boolean(), writes });
+  const edit = { path: fc.string(), data: fc.option(bytes), expected: fc.option(counter) };
+  return fc.oneof(
+    fc.record({ op: is('writeZnodes'), tag, isFull: fc.boolean(), writes }),
+    fc.record({ op: is('editZnodes'), tag, isSuper: fc.boolean(), edits: few(fc.record(edit)) }),
+  );
 }
 
 /** Its reply. */

@@ -160,6 +160,7 @@ export class Audit {
 
 function targetsOf(command: Command | Order): readonly Target[] {
   if (command.op === 'changeAuth') return [authTarget(command.change)];
+  if (command.op === 'editZnodes') return command.edits.map(({ path }) => znodeTarget(path));
   if (command.op === 'putEach') return command.puts.flatMap((put) => targetsOf(put as Order));
   const need = needOf(command);
   return need === 'root' ? [] : need.filter(({ access }) => access === 'write').map(targetOf);

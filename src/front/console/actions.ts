@@ -6,14 +6,16 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { keyBytesMax, txnOpsMax } from '../../base/limits.js';
+import { decodeUtf8 } from '../../base/utf8.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Compare, KeyOp } from '../../machine/commands/key-commands.js';
+import type { ZnodeReply } from '../../machine/commands/znode-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { OperatorRequest } from '../../wire/client/client-messages.js';
 import { Args } from './args.js';
 import { operate, outcomeOf } from './context.js';
-import type { Actions } from './messages.js';
+import type { Actions, Change } from './messages.js';
 import { changeUsers, type UserMeans } from './users.js';
 
 /** What an action works with. */
@@ -22,6 +24,8 @@ export interface Means extends UserMeans {
   readonly replica: Pick<ReplicaApi, 'operate'>;
   /** Largest value, bytes. */
   readonly recordBytesMax: number;
+  /** The visitor has proved to be an operator, so the ACLs of znodes do not apply. */
+  readonly isSignedIn: boolean;
   /** Makes a backup. @returns the path at which the page can fetch it */
   readonly backup: () => Promise<string>;
 }
@@ -52,21 +56,31 @@ async function done(replica: Means['replica'], request: OperatorRequest): Promis
   return (await operate(replica, request, 'done')).message;
 }
 
-async function write(args: Args, { session, recordBytesMax }: Means): Promise<string> {
+function write(args: Args, means: Means): Promise<string> {
+  const changes = args.list('changes', txnOpsMax).map((given): Change => {
+    const change = new Args(given);
+    return {
+      key: change.bytes('key', keyBytesMax),
+      value: change.isNull('value') ? null : change.bytes('value', means.recordBytesMax),
+      expected: change.isNull('expected') ? null : change.whole('expected'),
+    };
+  });
+  return (args.text('space') === 'znodes' ? writeZnodes : writeKeys)(changes, means);
+}
+
+async function writeKeys(changes: readonly Change[], { session }: Means): Promise<string> {
   const compares: Compare[] = [];
   const success: KeyOp[] = [];
-  for (const given of args.list('changes', txnOpsMax)) {
-    const change = new Args(given);
-    const key = textBytes(change.bytes('key', keyBytesMax));
-    const expected = change.isNull('expected') ? null : change.whole('expected');
+  for (const { key: name, value, expected } of changes) {
+    const key = textBytes(name);
     if (expected !== null) {
       compares.push({ key, end: null, relation: '=', target: { of: 'mod', number: expected } });
     }
-    if (change.isNull('value')) success.push({ op: 'deleteRange', key, end: null, prevKv: false });
+    if (value === null) success.push({ op: 'deleteRange', key, end: null, prevKv: false });
     else {
-      const value = textBytes(change.bytes('value', recordBytesMax));
       // An edited key keeps its lease.
-      success.push({ op: 'put', key, value, lease: expected ? null : 0, prevKv: false });
+      const lease = expected ? null : 0;
+      success.push({ op: 'put', key, value: textBytes(value), lease, prevKv: false });
     }
   }
   const reply = await outcomeOf<Reply>((answer) => {
@@ -74,4 +88,15 @@ async function write(args: Args, { session, recordBytesMax }: Means): Promise<st
   });
   if (reply.kind === 'txn' && reply.succeeded) return `saved in revision ${reply.revision}`;
   throw new QuorateError('CONFLICT', 'a key exists already, or someone has changed it meanwhile');
+}
+
+async function writeZnodes(changes: readonly Change[], means: Means): Promise<string> {
+  const edits = changes.map(({ key, value, expected }) => {
+    const path = decodeUtf8(textBytes(key)) ?? '';
+    return { path, data: value === null ? null : textBytes(value), expected };
+  });
+  const reply = await outcomeOf<Reply>((answer) => {
+    means.session.execute({ op: 'editZnodes', isSuper: means.isSignedIn, edits }, answer);
+  });
+  return `saved with zxid 0x${(reply as ZnodeReply).zxid.toString(16)}`;
 }

@@ -300,8 +300,9 @@ export class ConsoleFront implements Front {
     request.socket.setTimeout(0);
     const from = request.socket.remoteAddress;
     log.info({ action: name, from }, 'an operator uses the console');
-    const { session, logins } = visitor;
-    const means = { replica: visitor, session, logins, recordBytesMax, backup: this.#backup };
+    const { session, logins, isSignedIn } = visitor;
+    const backup = this.#backup;
+    const means = { replica: visitor, session, logins, isSignedIn, recordBytesMax, backup };
     const line = await actions[name as keyof typeof actions](args, means);
     this.#streams.refresh();
     return line;

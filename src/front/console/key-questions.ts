@@ -6,6 +6,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
+import { keyBytesMax } from '../../base/limits.js';
 import type { KeyVersion } from '../../machine/keys/key-version.js';
 import { storedValue } from '../../machine/keys/value-blocks.js';
 import type { Args } from './args.js';
@@ -17,8 +18,8 @@ import { Slices } from './slices.js';
 /** Most rows in one part of a folder or of a search, and most versions of a key. */
 export const rowsMax = 200;
 
-/** A search answers after this time with what it has, milliseconds. */
-const searchMillis = 100;
+/** A scan answers after this time with what it has, milliseconds. */
+const scanMillis = 100;
 
 /** Limits of one part of `pairs`. The bytes may be exceeded by one value. */
 const pairsMax = 1000;
@@ -30,13 +31,27 @@ export interface Browsable {
   key(context: Context, key: string): KeyView;
   /** Null: it does not exist, or not any more. */
   value(context: Context, key: string, revision: number): Uint8Array | null;
+  /** Null: it does not exist. */
+  pair(context: Context, key: string): Pair | null;
+  /** The places between which all keys with a prefix are, and the key that it stands for too. */
+  placesOf(prefix: string): Places & { readonly top: string | null };
   /** Visits the keys from a place on, until `take` returns false. A hidden key is empty. */
   walk(
     context: Context,
     from: string,
-    take: (place: string, key: string, value: Uint8Array) => boolean,
+    take: (place: string, key: string, value: Uint8Array, revision: number) => boolean,
   ): void;
 }
+
+/** A part of the order in which `walk` visits keys. */
+interface Places {
+  readonly from: string;
+  /** Excluded. */
+  readonly end: string;
+}
+
+/** It is above every character of a key or a path. */
+const lastChar = '\uffff';
 
 /** The key-value store. */
 const keySpace: Browsable = {
@@ -86,9 +101,19 @@ const keySpace: Browsable = {
     return version?.isLive === true ? storedValue(version) : null;
   },
 
+  pair: (context, key) => {
+    const version = storedOf(context).keyChanges.tree.find(key);
+    if (version?.isLive !== true) return null;
+    return { key, value: charsOf(storedValue(version)), revision: version.modRevision };
+  },
+
+  placesOf: (prefix) => ({ from: prefix, end: prefix + lastChar, top: null }),
+
   walk: (context, from, take) => {
     const { tree, revision } = storedOf(context).keyChanges;
-    tree.ascend(from, (one) => !one.isLive || take(one.key, one.key, storedValue(one)), revision);
+    const visit = (one: KeyVersion): boolean =>
+      !one.isLive || take(one.key, one.key, storedValue(one), one.modRevision);
+    tree.ascend(from, visit, revision);
   },
 };
 
@@ -127,46 +152,55 @@ export function keyQuestions(
         throw new QuorateError('NOT_FOUND', 'this version is not kept any more');
       },
     },
-    search: {
-      answer: (args, context) =>
-        search(spaceOf(args), context, args.bytes('text', 256), placeOf(args)),
-    },
-    pairs: { answer: pairs },
+    search: { answer: (args, context) => search(spaceOf(args), context, args) },
+    pairs: { answer: (args, context) => pairs(spaceOf(args), context, args) },
   };
 }
 
-/** The longest place is the key after the longest path of a znode. */
 function placeOf(args: Args): string {
-  return args.text('from', 65_537);
+  return args.text('from', keyBytesMax + 1);
 }
 
 /** Looks for a text in keys and values. Capital letters of ASCII match small ones. */
-async function search(space: Browsable, context: Context, text: string, from: string) {
-  const wanted = text.toLowerCase();
-  const slices = new Slices(context.clock);
+async function search(space: Browsable, context: Context, args: Args) {
+  const wanted = args.bytes('text', 256).toLowerCase();
   const rows: Hit[] = [];
   let scanned = 0;
+  const next = await scan(space, context, { from: placeOf(args), end: lastChar }, (key, value) => {
+    scanned += 1;
+    const hit = hitOf(key, value, wanted);
+    return hit === null || rows.push(hit) < rowsMax;
+  });
+  return { rows, next, scanned };
+}
+
+/**
+ * Passes the keys that the visitor may see to `take`, until it returns false or the time is up.
+ * @returns the place at which to go on; null: that was all
+ */
+async function scan(
+  space: Browsable,
+  context: Context,
+  { from, end }: Places,
+  take: (key: string, value: Uint8Array, revision: number) => boolean,
+): Promise<string | null> {
+  const slices = new Slices(context.clock);
   let next: string | null = from;
-  // A hit, a count or `next` would tell a visitor the path of a hidden znode.
-  let isHidden = false;
-  const isEnough = (): boolean => rows.length === rowsMax || slices.elapsedMillis >= searchMillis;
-  while (next !== null && (isHidden || !isEnough())) {
+  let isEnough = false;
+  while (next !== null && !isEnough) {
     await slices.pause();
     const start: string = next;
-    const isLate = isEnough();
+    const isLate = slices.elapsedMillis >= scanMillis;
     next = null;
-    space.walk(context, start, (place, key, value) => {
-      isHidden = key === '';
-      if (!isHidden) scanned += 1;
-      const hit = isHidden ? null : hitOf(key, value, wanted);
-      if (hit !== null) rows.push(hit);
-      // After the time is up, the first key that the visitor may see ends this part.
-      const isLast = !isHidden && (isLate || rows.length === rowsMax);
-      if (slices.did(value.length) || isLast) next = `${place}\0`;
+    space.walk(context, start, (place, key, value, revision) => {
+      if (place >= end) return false;
+      // Only a key that the visitor may see ends a part: `next` would tell them a hidden path.
+      if (key !== '') isEnough = !take(key, value, revision) || isLate;
+      if (slices.did(value.length) || isEnough) next = `${place}\0`;
       return next === null;
     });
   }
-  return { rows, next, scanned };
+  return next;
 }
 
 function hitOf(key: string, value: Uint8Array, wanted: string): Hit | null {
@@ -177,26 +211,25 @@ function hitOf(key: string, value: Uint8Array, wanted: string): Hit | null {
   return { key, excerpt: charsOf(value.subarray(Math.max(0, at - 20), at + wanted.length + 40)) };
 }
 
-function pairs(args: Args, context: Context): Part<Pair> {
-  const { tree, revision } = storedOf(context).keyChanges;
-  const from = args.bytes('from');
+async function pairs(space: Browsable, context: Context, args: Args): Promise<Part<Pair>> {
+  const from = placeOf(args);
   const rows: Pair[] = [];
-  let next: string | null = null;
   let bytes = 0;
-  const take = (version: KeyVersion | undefined): boolean => {
-    if (version?.isLive !== true) return true;
-    const { key, modRevision } = version;
-    if (rows.length === pairsMax || bytes >= pairsBytesMax) next = key;
-    else rows.push({ key, value: charsOf(storedValue(version)), revision: modRevision });
-    bytes += key.length + version.valueBytes;
-    return next === null;
+  /** @returns whether more fit */
+  const add = (pair: Pair | null): boolean => {
+    if (pair === null) return true;
+    bytes += pair.key.length + pair.value.length;
+    return rows.push(pair) < pairsMax && bytes < pairsBytesMax;
   };
   if (args.isNull('prefix')) {
     const keys = args.list('keys', pairsMax).map(String).sort();
-    keys.every((key) => key < from || take(tree.find(key)));
-  } else {
-    const prefix = args.bytes('prefix');
-    tree.ascend(from || prefix, (one) => one.key.startsWith(prefix) && take(one), revision);
+    const last = keys.find((key) => key >= from && !add(space.pair(context, key)));
+    return { rows, next: last === undefined ? null : `${last}\0` };
   }
-  return { rows, next };
+  const prefix = args.bytes('prefix');
+  const { top, ...all } = space.placesOf(prefix);
+  if (from === '' && top !== null) add(space.pair(context, top));
+  const take = (key: string, value: Uint8Array, revision: number): boolean =>
+    !key.startsWith(prefix) || add({ key, value: charsOf(value), revision });
+  return { rows, next: await scan(space, context, { ...all, from: from || all.from }, take) };
 }

@@ -200,8 +200,12 @@ export interface Questions {
   key: [{ space: Space; key: string }, KeyView];
   value: [{ space: Space; key: string; revision: number }, string];
   search: [{ space: Space; text: string; from: string }, Part<Hit> & { scanned: number }];
-  /** The values of some keys, or of those with a prefix. Keys that do not exist are left out. */
-  pairs: [{ keys: readonly string[]; prefix: string | null; from: string }, Part<Pair>];
+  /** The values of some keys, or of those with a prefix. Keys that do not exist are left out.
+   * The prefix of a znode's descendants includes that znode. */
+  pairs: [
+    { space: Space; keys: readonly string[]; prefix: string | null; from: string },
+    Part<Pair>,
+  ];
   streams: [{ prefix: string; from: string }, Part<NamedStream>];
   /** From a sequence number, or else from a time. If both are 0: the last ones. */
   records: [
@@ -213,19 +217,19 @@ export interface Questions {
   users: [object, Users];
 }
 
-/** Sets or deletes a key. */
+/** Sets or deletes a key or a znode. */
 export interface Change {
   readonly key: string;
   /** Null: deletes it. */
   readonly value: string | null;
-  /** The revision of its last write; 0: it must not exist; null: any. */
+  /** The revision or zxid of its last write; 0: it must not exist; null: any. */
   readonly expected: number | null;
 }
 
 /** Each action with its arguments. Its answer is one line of text. */
 export interface Actions {
   /** All changes or none. CONFLICT if a key is not as expected. */
-  write: { changes: readonly Change[] };
+  write: { space: Space; changes: readonly Change[] };
   transfer: { name: string };
   remove: { name: string };
   setPolicy: { text: string };

@@ -1,6 +1,5 @@
 /**
- * Shows ZooKeeper's tree in the console, like the keys. A znode has no history, and the console
- * does not change znodes.
+ * Shows ZooKeeper's tree in the console, like the keys. A znode has no history.
  *
  * Invariant: a visitor who is not signed in sees only what the ACLs show to `world:anyone`. A
  * search finds only the names that they could list.
@@ -10,7 +9,7 @@ import { QuorateError } from '../../base/errors.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
 import { parentOf } from '../../machine/znodes/znode-path.js';
 import type { Znode } from '../../machine/znodes/znode-tree.js';
-import type { Context } from './context.js';
+import { type Context, charsOf } from './context.js';
 import { type Browsable, rowsMax } from './key-questions.js';
 import { leaseRow } from './lease-questions.js';
 import type { FolderRow } from './messages.js';
@@ -68,6 +67,18 @@ export const znodeSpace: Browsable = {
     return node === undefined ? null : (node.data ?? noData);
   },
 
+  pair: (context, key) => {
+    const node = find(context, key);
+    if (node === undefined) return null;
+    return { key, value: charsOf(node.data ?? noData), revision: node.mzxid };
+  },
+
+  placesOf: (prefix) => {
+    const top = prefix.slice(0, -1);
+    // The digit 0 is the character after the slash.
+    return { from: `${pathOf(top)}\u0001`, end: `${pathOf(top)}0`, top };
+  },
+
   walk: (context, from, take) => {
     const { tree } = context.replica.znodes ?? {};
     const known = new Map<string, boolean>();
@@ -86,15 +97,15 @@ export const znodeSpace: Browsable = {
     tree?.ascend(from, (node) => {
       const isListed = context.isSignedIn || mayList(parentOf(node.path));
       // The others are passed too, without anything to find, so that the search can pause.
-      if (!isListed || !mayRead(context, node)) return take(node.key, '', noData);
-      return take(node.key, bytesOf(node.path), node.data ?? noData);
+      if (!isListed || !mayRead(context, node)) return take(node.key, '', noData, 0);
+      return take(node.key, bytesOf(node.path), node.data ?? noData, node.mzxid);
     });
   },
 };
 
 /** @throws QuorateError PERMISSION_DENIED */
 function find(context: Context, key: string): Znode | undefined {
-  const node = context.replica.znodes?.tree.find(Buffer.from(key, 'latin1').toString());
+  const node = context.replica.znodes?.tree.find(pathOf(key));
   if (node === undefined || mayRead(context, node)) return node;
   const message = 'the ACL of this znode hides it: only a signed-in operator can see it';
   throw new QuorateError('PERMISSION_DENIED', message);
@@ -102,6 +113,10 @@ function find(context: Context, key: string): Znode | undefined {
 
 function mayRead({ isSignedIn }: Context, { acl }: Znode): boolean {
   return isSignedIn || allows(acl.entries, permission.read, []);
+}
+
+function pathOf(key: string): string {
+  return Buffer.from(key, 'latin1').toString();
 }
 
 function bytesOf(path: string): string {

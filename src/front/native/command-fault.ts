@@ -26,7 +26,7 @@ export function checkedCommand(bytes: Uint8Array, recordBytesMax: number): Comma
       message: 'clients cannot send this command: use the request that sets the policy',
     };
   }
-  if (command.op === 'writeZnodes') {
+  if (command.op === 'writeZnodes' || command.op === 'editZnodes') {
     // It states the identities of clients, which only a server can verify.
     return { code: 'BAD_REQUEST', message: 'only a server can send this command' };
   }

@@ -20,7 +20,7 @@ import type {
 } from './key-commands.js';
 import type { LeaseCommand, LeaseReply } from './lease-commands.js';
 import type { SessionTag } from './session-tag.js';
-import type { WriteZnodes, ZnodeReply } from './znode-commands.js';
+import type { EditZnodes, WriteZnodes, ZnodeReply } from './znode-commands.js';
 
 /** Opens a session. Reply: `session`. Untagged: a repeat opens another, unused session. */
 export interface RegisterSession {
@@ -171,6 +171,7 @@ export type Command =
   | WriteOnce
   | ChangeAuth
   | WriteZnodes
+  | EditZnodes
   | SetPolicy
   | SetAlarm
   | SetListings

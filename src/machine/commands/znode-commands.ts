@@ -1,5 +1,5 @@
 /**
- * The command that changes ZooKeeper's tree and sessions, with its reply and ZooKeeper's error
+ * The commands that change ZooKeeper's tree and sessions, with their reply and ZooKeeper's error
  * codes. Source: zookeeper.jute and KeeperException.java of Apache ZooKeeper 3.8.
  */
 
@@ -141,7 +141,25 @@ export interface WriteZnodes {
   readonly writes: readonly ZnodeWrite[];
 }
 
-/** The reply to `WriteZnodes`. */
+/** Sets, creates or deletes a node. */
+export interface ZnodeEdit {
+  readonly path: string;
+  /** Null: deletes it. */
+  readonly data: Uint8Array | null;
+  /** The zxid of its last write; 0: it must not exist; null: any. */
+  readonly expected: number | null;
+}
+
+/** Changes from the console. They belong to no session of ZooKeeper. All succeed, or none. */
+export interface EditZnodes {
+  readonly op: 'editZnodes';
+  readonly tag: SessionTag | null;
+  /** True: ACLs do not apply. False: it has the rights of `world:anyone`. */
+  readonly isSuper: boolean;
+  readonly edits: readonly ZnodeEdit[];
+}
+
+/** The reply to `WriteZnodes` and `EditZnodes`. */
 export interface ZnodeReply {
   readonly kind: 'znodesWritten';
   /** The zxid after the last write. */

@@ -3,7 +3,7 @@
  * parts of the command are written by hand, for speed.
  */
 
-import { commandBytesMax } from '../../base/limits.js';
+import { commandBytesMax, txnOpsMax } from '../../base/limits.js';
 import {
   bytes,
   type Format,
@@ -27,9 +27,11 @@ import {
   type AclEntry,
   addsData,
   type CreateZnode,
+  type EditZnodes,
   type Identity,
   type SetZnodeData,
   type WriteZnodes,
+  type ZnodeEdit,
   type ZnodeOp,
   type ZnodeReply,
   type ZnodeRequest,
@@ -144,7 +146,9 @@ const write: Format<ZnodeWrite> = {
   }),
 };
 
-const commands: CommandFormats<WriteZnodes> = {
+const edit = record<ZnodeEdit>({ path: name, data, expected: u64OrNull });
+
+const commands: CommandFormats<WriteZnodes | EditZnodes> = {
   writeZnodes: {
     code: 70,
     // An operator must be able to connect and to delete nodes when space has run out.
@@ -153,6 +157,11 @@ const commands: CommandFormats<WriteZnodes> = {
       return isFull ? 'keeps' : 'adds';
     },
     body: record({ tag: sessionTag, isFull: flag, writes: many(write) }),
+  },
+  editZnodes: {
+    code: 71,
+    weight: ({ edits }) => (edits.every((one) => one.data === null) ? 'frees' : 'adds'),
+    body: record({ tag: sessionTag, isSuper: flag, edits: list(u32, edit, txnOpsMax, 'edits') }),
   },
 };
 

@@ -16,8 +16,10 @@ import type { Index } from '../../raft/types.js';
 import { type AuthBook, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
+import { refusedWith } from '../commands/refused.js';
 import {
   type ConnectSession,
+  type EditZnodes,
   type WriteZnodes,
   type ZkError,
   type ZnodeOp,
@@ -31,6 +33,7 @@ import { numbersBehind } from '../new-cluster.js';
 import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { authCharsMax, charsOf, permission, withIdentities } from './acl.js';
+import { applyEdit } from './znode-edits.js';
 import { applyOp, eventType, remove, type WriteContext, type ZnodeEvent } from './znode-ops.js';
 import { configPath, fixedPaths, isValidPath, parentOf } from './znode-path.js';
 import type { ZnodeRow, ZnodeSession } from './znode-rows.js';
@@ -95,7 +98,7 @@ interface ZnodeParts {
 const none: readonly Znode[] = [];
 
 /** The tree and the sessions of a machine. */
-export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow> {
+export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZnodes, ZnodeRow> {
   readonly deadlines = new Deadlines<Deadline<string>>();
   readonly sessions = new Map<LeaseId, ZnodeSession>();
   listener: ZnodeListener | null = null;
@@ -135,7 +138,9 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
     return { heap: heap + sessions, total: total + sessions };
   }
 
-  apply(meta: ApplyMeta, { writes, isFull }: WriteZnodes): Reply {
+  apply(meta: ApplyMeta, command: WriteZnodes | EditZnodes): Reply {
+    if (command.op === 'editZnodes') return this.#edit(meta, command);
+    const { writes, isFull } = command;
     const limits = { isFull, scans: { left: scannedMax(this.#tree.size) } };
     for (const write of writes) {
       const { request } = write;
@@ -273,6 +278,31 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes, ZnodeRow
       if (error === zkError.none) this.#commit(context);
     }
     this.listener?.written(write, error, nodes);
+  }
+
+  /** The machine has checked that the sender is root. */
+  #edit({ index, term, timeMillis }: ApplyMeta, { isSuper, edits }: EditZnodes): Reply {
+    const context = {
+      tree: this.#tree,
+      zxid: this.#zxid + 1,
+      timeMillis,
+      isFull: false,
+      scans: { left: scannedMax(this.#tree.size) },
+      authChars: { left: 0 },
+      session: { id: 0, identities: isSuper ? [{ scheme: 'super', id: '' }] : [] },
+      isPermitted: null,
+      events: [],
+    };
+    let error: ErrorInfo | null = null;
+    this.#tree.transact(() =>
+      edits.every((edit) => {
+        error = applyEdit(context, edit);
+        return error === null;
+      }),
+    );
+    if (error !== null) return refusedWith({ index, term, timeMillis }, error);
+    this.#commit(context);
+    return { kind: 'znodesWritten', zxid: this.#zxid, index, term };
   }
 
   #permissionsOf({ caller = anonymous }: ZnodeSession): WriteContext['isPermitted'] {

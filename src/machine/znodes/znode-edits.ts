@@ -1,0 +1,63 @@
+/**
+ * Carries out an operator's changes of znodes, by the same operations as those of a client.
+ *
+ * Invariant: a new node gets the ACL of its parent, so it is as protected as its place in the tree.
+ */
+
+import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
+import {
+  createMode,
+  type ZkError,
+  type ZnodeEdit,
+  type ZnodeOp,
+  zkError,
+} from '../commands/znode-commands.js';
+import { applyOp, type WriteContext } from './znode-ops.js';
+import { isValidPath, parentOf } from './znode-path.js';
+
+/** Most ancestors that one edit creates. Each takes as much memory as its path. */
+const newAncestorsMax = 8;
+
+const faults: Readonly<Partial<Record<ZkError, readonly [ErrorCode, string]>>> = {
+  [zkError.badVersion]: ['CONFLICT', 'exists already, or someone has changed it meanwhile'],
+  [zkError.noNode]: ['NOT_FOUND', 'or its parent does not exist'],
+  [zkError.noAuth]: ['PERMISSION_DENIED', 'is protected by an ACL'],
+  [zkError.notEmpty]: ['CONFLICT', 'has children: delete them first'],
+  [zkError.noChildrenForEphemerals]: ['BAD_REQUEST', 'would be the child of an ephemeral node'],
+  [zkError.quotaExceeded]: ['STATE_FULL', 'would exceed a quota'],
+};
+
+/** Applies one edit. @returns null, or why it failed. It may have created ancestors then. */
+export function applyEdit(context: WriteContext, edit: ZnodeEdit): ErrorInfo | null {
+  const result = isValidPath(edit.path) ? resultOf(context, edit) : zkError.badArguments;
+  if (typeof result !== 'number') return null;
+  const [code, what] = faults[result] ?? ['BAD_REQUEST', 'has an invalid or a reserved path'];
+  return { code, message: `the znode ${JSON.stringify(edit.path.slice(0, 200))} ${what}` };
+}
+
+function resultOf(context: WriteContext, { path, data, expected }: ZnodeEdit) {
+  const node = context.tree.find(path);
+  if (expected !== null && expected !== (node?.mzxid ?? 0)) return zkError.badVersion;
+  if (data !== null && node === undefined) return create(context, path, data, newAncestorsMax);
+  const op: ZnodeOp =
+    data === null
+      ? { op: 'delete', path, version: -1 }
+      : { op: 'setData', path, data, version: -1 };
+  return applyOp(context, op);
+}
+
+function create(
+  context: WriteContext,
+  path: string,
+  data: Uint8Array,
+  ancestors: number,
+): ReturnType<typeof applyOp> {
+  const above = parentOf(path);
+  const parent =
+    context.tree.find(above) ??
+    (ancestors > 0 ? create(context, above, new Uint8Array(0), ancestors - 1) : zkError.noNode);
+  if (typeof parent === 'number') return parent;
+  const { entries: acl } = parent.acl;
+  const mode = createMode.persistent;
+  return applyOp(context, { op: 'create', path, data, acl, mode, ttlMillis: 0 });
+}
