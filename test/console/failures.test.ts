@@ -271,13 +271,11 @@ visit('Actions: a standby replaces a dead voter, and a server is removed', 'acti
   await servers.untilVoters(5);
   await button('Remove server5').click();
   await confirm('has 3 voters and tolerates 1 failure', /server5 .*removed/);
-  const { members } = await servers.untilVoters(3);
-  assert.equal(members.map(({ name }) => name).sort(), [
-    'server1',
-    'server2',
-    'server3',
-    'server6',
-  ]);
+  // A removal has two steps, and a server may not have heard of the second one yet.
+  await servers.until('four members', ({ members }) => {
+    return String(members.map(({ name }) => name).sort()) === 'server1,server2,server3,server6';
+  });
+  await servers.untilVoters(3);
 });
 
 visit('Actions: the policy changes, and a backup is saved', 'actions', async () => {

@@ -30,7 +30,7 @@ export const distanceMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/driver.ts',
     from: 'for (let i = 0; i < ticks; i++)',
     to: 'for (let i = 1; i < ticks; i++)',
-    killer: { file: 'replica/idle.test.ts', test: 'a sleeping follower' },
+    killer: { file: 'replica/idle.test.ts', test: 'notices a failure at the same time' },
     why: 'an idle cluster notices a failure later',
   },
   {
@@ -39,7 +39,7 @@ export const distanceMutants: readonly Mutant[] = [
     file: 'src/raft/idle.ts',
     from: 'heardTick + state.timeouts.resignTicks',
     to: 'Number.POSITIVE_INFINITY',
-    killer: { file: 'replica/idle.test.ts', test: 'a sleeping leader' },
+    killer: { file: 'replica/idle.test.ts', test: 'notices a failure at the same time' },
     why: 'a leader without a majority keeps its clients longer',
   },
   {

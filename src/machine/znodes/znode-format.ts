@@ -146,7 +146,7 @@ const write: Format<ZnodeWrite> = {
   }),
 };
 
-const edit = record<ZnodeEdit>({ path: name, data, expected: u64OrNull });
+const edit = record<ZnodeEdit>({ path: name, data, expected: optional(u64) });
 
 const commands: CommandFormats<WriteZnodes | EditZnodes> = {
   writeZnodes: {
