@@ -15,6 +15,6 @@ VOLUME /data
 ENV QUORATE_DATA=/data QUORATE_LISTEN=0.0.0.0:5555 QUORATE_METRICS_LISTEN=127.0.0.1:9464
 EXPOSE 5555
 HEALTHCHECK --start-period=1m \
-  CMD ["node", "-e", "fetch('http://127.0.0.1:9464/health').then(r=>process.exit(r.ok?0:1))"]
+  CMD ["node", "-e", "fetch('http://127.0.0.1:9464/livez').then(r=>process.exit(r.ok?0:1))"]
 ENTRYPOINT ["quorate"]
 CMD ["start"]

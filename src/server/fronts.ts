@@ -56,7 +56,14 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     stream.proof?.hasSecret === true || stream.isInProcess === true;
   const consoleLink = (hasToken: boolean): string | null => page.link(hasToken);
   const native = new NativeFront({ recordBytesMax }, { ...shared, isRoot, consoleLink });
-  const http = new HttpFront({ ...shared, usages });
+  const http = new HttpFront({
+    ...shared,
+    usages,
+    healthPage: (path, query) => {
+      const { pages } = grpc.apis.find((api) => api.pages?.[path]) ?? {};
+      return pages?.[path]?.(query, { isOnThisHost: false, usesTls: false }, undefined);
+    },
+  });
   const zooKeeper = createZooKeeperFront(config, { ...shared, sockets, saslUsers });
   const grpc: GrpcFront = new GrpcFront({
     ...shared,

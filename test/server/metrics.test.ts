@@ -37,6 +37,7 @@ function frontFor(log: CollectedLog): HttpFront {
     log,
     meters,
     usages: () => [],
+    healthPage: () => undefined,
     hostNames: [],
     gate: () => null,
   });
@@ -61,7 +62,7 @@ test('a server that leads is ready, and tells how full it is', async () => {
   {
     await using client = await connect({ server });
     await client.append('one');
-    assert.equal(await ask(`${pages}/health`), [200, 'alive\n']);
+    assert.equal(await ask(`${pages}/health`), [200, '{"health":"true","reason":""}\n']);
     assert.equal(await ask(`${pages}/ready?now`), [200, 'ready: server1 leads\n']);
     const [code, text] = await ask(`${pages}/metrics`);
     assert.is(code, 200);
@@ -91,7 +92,9 @@ test('a server that looks for its cluster is alive and not ready', async () => {
   const peers = ['127.0.0.1:9'];
   await using _server = await createServer({ ...place, data, peers, log, metricsListen: ':0' });
   const pages = pagesOf(log);
-  assert.is((await ask(`${pages}/health`))[0], 200);
+  const checks = ['/livez', '/health?serializable=true', '/health', '/readyz', '/commands/mntr'];
+  const codes = await Promise.all(checks.map(async (check) => (await ask(pages + check))[0]));
+  assert.equal(codes, [200, 200, 503, 503, 404]);
   const [code, line] = await ask(`${pages}/ready`);
   assert.is(code, 503);
   assert.match(line, /^not ready: waits for .+\n$/);
@@ -212,7 +215,7 @@ test('a page that cannot be made costs that page alone', async () => {
   for (const page of ['status', 'ready', 'metrics']) {
     assert.is((await ask(`${pages}/${page}`))[0], 500, page);
   }
-  assert.is((await ask(`${pages}/health`))[0], 200);
+  assert.is((await ask(`${pages}/livez`))[0], 200);
   assert.is(log.lines.filter(({ level }) => level === 'error').length, 3);
   await front.close();
 });

@@ -115,7 +115,7 @@ spec:
           readinessProbe:
             httpGet: { path: /ready, port: metrics }
           livenessProbe:
-            httpGet: { path: /health, port: metrics }
+            httpGet: { path: /livez, port: metrics }
             timeoutSeconds: 5
             failureThreshold: 6
           lifecycle:

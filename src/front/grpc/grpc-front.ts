@@ -107,7 +107,7 @@ export class GrpcFront implements Front {
       this.#served?.replica.leaderless()?.millis ?? null;
     this.#options = { methodAt, leaderlessMillis, messageBytesMax, gunzip };
     const gateway: JsonGatewayDeps = {
-      apis: () => this.#served?.apis ?? [],
+      apis: () => this.apis,
       methodAt,
       bodyBytesMax: 2 * messageBytesMax,
       bodies: { bytesLeft: this.#memory.limit },
@@ -136,6 +136,11 @@ export class GrpcFront implements Front {
   /** Decides what the clients of this port may do; null: none is served now. */
   get gate(): Gate | null {
     return this.#served?.gate ?? null;
+  }
+
+  /** The APIs that are served now. */
+  get apis(): readonly Api[] {
+    return this.#served?.apis ?? [];
   }
 
   serve(replica: ReplicaApi): void {

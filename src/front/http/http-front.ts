@@ -1,8 +1,8 @@
 /**
- * HTTP pages for monitoring: `/health` and `/ready` for tools that start and replace servers,
- * `/metrics` for Prometheus, `/status` for programs. They are read-only and contain no keys, values
- * or records. While authentication is on, the last two need the action `metrics`. They have a port
- * of their own. `/metrics` is also served on the ports for clients.
+ * HTTP pages for monitoring: etcd's health checks, `/ready` for tools that start and replace
+ * servers, `/metrics` for Prometheus, `/status` for programs. They are read-only and contain no
+ * keys, values or records. While authentication is on, the last two need the action `metrics`. They
+ * have a port of their own. `/metrics` is also served on the ports for clients.
  *
  * Invariant: the number of open sockets is limited, and only the method and path of a request are
  * kept.
@@ -55,6 +55,11 @@ export interface HttpFrontDeps {
   readonly meters: Meters;
   /** That of the replica in use; null: there is none. */
   readonly gate: () => Gate | null;
+  /** The answer of the ports for clients to one of etcd's health checks; undefined: none. */
+  readonly healthPage: (
+    path: string,
+    query: URLSearchParams,
+  ) => { readonly status: number; readonly body: object | string } | undefined;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
   /** See `foreignPageFault`. */
@@ -186,30 +191,29 @@ export class HttpFront implements Front {
     const fault = foreignPageFault(headers, this.#deps.hostNames);
     if (fault !== null) return plain(403, fault);
     if (method !== 'GET' && method !== 'HEAD') return plain(405, 'only GET is allowed');
-    const [path = ''] = url.split('?', 1);
+    const [path = '', query] = url.split('?');
     if (path === '/status' || path === '/metrics') {
       const denial = await this.#denial(path, { client, token: headers.authorization });
       if (denial !== null) return plain(statusOf[denial.code] ?? 401, denial.message);
     }
+    const isCheck = /^\/(?:health|livez|readyz)\b/.test(path);
+    const check = isCheck ? this.#deps.healthPage(path, new URLSearchParams(query)) : undefined;
+    if (check !== undefined) return pageOf(check.status, check.body);
     switch (path) {
-      // Kubernetes' manifests for etcd use the second names.
-      case '/health':
+      // Between two replicas there are no checks, but the process is alive.
       case '/livez':
-        return plain(200, 'alive');
+        return plain(200, 'ok');
       case '/ready':
-      case '/readyz':
         return this.#ready();
       case '/status': {
         const status = this.#served.status();
         const isOnThisHost = requester.remoteAddress === requester.localAddress;
-        const reported = isOnThisHost ? status : statusBeyondHost(status);
-        const type = 'application/json; charset=utf-8';
-        return { code: 200, type, body: `${JSON.stringify(reported)}\n` };
+        return pageOf(200, isOnThisHost ? status : statusBeyondHost(status));
       }
       case '/metrics':
         return this.#metricsPage();
       default:
-        return plain(404, 'not found: use /health, /ready, /status or /metrics');
+        return plain(404, 'not found: use /health, /livez, /ready, /status or /metrics');
     }
   }
 
@@ -273,6 +277,11 @@ async function listening(server: Server, { host, port }: Address): Promise<strin
   });
   const { address, port: actual } = server.address() as AddressInfo;
   return formatAddress({ host: address, port: actual });
+}
+
+function pageOf(code: number, body: object | string): Page {
+  if (typeof body === 'string') return plain(code, body);
+  return { code, type: 'application/json; charset=utf-8', body: `${JSON.stringify(body)}\n` };
 }
 
 function plain(code: number, line: string): Page {
