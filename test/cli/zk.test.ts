@@ -72,6 +72,11 @@ test('only the user who has created a znode can read it', () =>
     assert.is(await run('zk get /secret'), 'tea');
     process.env['QUORATE_ZK_USER'] = '';
     assert.match(await run('zk get /secret'), /^error: \/secret is protected by an ACL/);
+    assert.match(await run('zk ls -r'), /\/zookeeper\/quota\|error: \/secret is protected/);
+    process.env['QUORATE_PASSWORD'] = 'one';
+    assert.is(await run('zk get /secret --user ann'), 'tea');
+    await run('zk set /open milk --user ann');
+    assert.is(await run('zk get /open'), 'milk');
   }));
 
 test('a watch prints changes, and fails when it may miss some', () =>

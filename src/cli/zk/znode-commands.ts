@@ -13,6 +13,7 @@ import {
 } from '../base/context.js';
 import { CommandError, UsageError } from '../base/faults.js';
 import { unlessAborted } from '../base/interruptible.js';
+import { loginOf } from '../base/login.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
 import { jsonBytes, printable, terminalText } from '../text/printable.js';
 import { ZnodeError, ZooKeeperClient } from './zookeeper-client.js';
@@ -29,7 +30,9 @@ const anyVersion = -1;
 /** What people read for ZooKeeper's errors, after the path. */
 const faultTexts: Readonly<Record<string, string>> = {
   noNode: 'does not exist; quorate zk ls lists znodes',
-  noAuth: 'is protected by an ACL; set QUORATE_ZK_USER to NAME:PASSWORD',
+  noAuth:
+    'is protected by an ACL or by roles; give --user or QUORATE_ZK_USER, and check the password ' +
+    'and the permissions',
   badVersion: 'has another version; quorate zk get --stat shows it',
   notEmpty: 'has children; add --recursive to delete them too',
   noChildrenForEphemerals: 'cannot be created, because its parent is ephemeral',
@@ -46,11 +49,14 @@ export async function withSession(
     throw new UsageError("ZooKeeper's protocol has no cluster id: omit --cluster-id");
   }
   const tls = await tlsOf(flags);
+  const owner = process.env['QUORATE_ZK_USER'] || null;
+  const { user, password } = owner === null ? await loginOf(flags) : {};
   const client = await ZooKeeperClient.connect({
     targets: await checkedTargets(targetsOf(flags)),
     timeoutMillis: timeLimitOf(flags),
     tls: Object.keys(tls).length > 0 ? tls : null,
-    user: process.env['QUORATE_ZK_USER'] || null,
+    user: user === undefined ? owner : `${user}:${password}`,
+    isPrivate: owner !== null,
   });
   try {
     const work = command(client);
@@ -63,18 +69,27 @@ export async function withSession(
   }
 }
 
-/** Prints the names of the children, or the paths of all descendants. */
+/** Prints the names of the children, or the paths of all descendants. If a descendant is protected,
+ * it lists the others, and fails at the end. */
 export async function listZnodes(
   client: ZooKeeperClient,
   path: string,
   flags: ZnodeFlags,
 ): Promise<void> {
+  let refusal: ZnodeError | null = null;
   for (const name of await client.children(path)) {
     const child = childOf(path, name);
     if (flags.json) printJson({ path: child });
     else print(printable(flags.recursive ? child : name));
-    if (flags.recursive) await unless('noNode', listZnodes(client, child, flags));
+    if (!flags.recursive) continue;
+    try {
+      await unless('noNode', listZnodes(client, child, flags));
+    } catch (error) {
+      if (!(error instanceof ZnodeError && error.reason === 'noAuth')) throw error;
+      refusal ??= error;
+    }
   }
+  if (refusal !== null) throw refusal;
 }
 
 /** Prints the data of a znode, or its Stat. */

@@ -30,6 +30,8 @@ export interface ZooKeeperOptions {
   readonly tls: ConnectionOptions | null;
   /** `user:password` for the scheme `digest`. */
   readonly user: string | null;
+  /** Only the user may use the nodes that it creates. Otherwise their ACL is open. */
+  readonly isPrivate: boolean;
 }
 
 /** ZooKeeper's `Stat` of a node, with its names. Times are milliseconds since 1970. */
@@ -111,9 +113,9 @@ export class ZooKeeperClient {
     return this.#call(opCode.getData, path, (out) => out.boolean(false), read);
   }
 
-  /** Creates a persistent node. Only the user may use it if there is one, and else everyone. */
+  /** Creates a persistent node. */
   create(path: string, data: Uint8Array): Promise<Stat> {
-    const [scheme, id] = this.#options.user === null ? ['world', 'anyone'] : ['auth', ''];
+    const [scheme, id] = this.#options.isPrivate ? ['auth', ''] : ['world', 'anyone'];
     const write = (out: JuteWriter): void => {
       out.buffer(data);
       out.int(1);
