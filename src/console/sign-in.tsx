@@ -15,7 +15,9 @@ export function SignIn({ needed }: { readonly needed: string }): VNode {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     setError(null);
-    signInAsUser(String(form.get('name')), String(form.get('password'))).catch(setError);
+    signInAsUser(String(form.get('name')), String(form.get('password'))).catch((error) => {
+      setError({ code: error.code, message: error.message.replace('etcdserver: ', '') });
+    });
   };
   const notRoot = needed === 'root' ? { message: 'this user does not have the role root' } : null;
   const problem = error ?? notRoot;

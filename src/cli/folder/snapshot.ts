@@ -108,7 +108,7 @@ export function startLines(restored: RestoredCluster<unknown>): readonly string[
 }
 
 const authenticationText =
-  'authentication is on: start the servers with --secret-file, or the command quorate has no access';
+  'authentication is on: start the servers with --secret-file, or anyone can join as a server';
 
 function clientsText({ from, revision, replaces }: RestoredCluster): string {
   if ('format' in from)

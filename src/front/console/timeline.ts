@@ -20,8 +20,17 @@ const charsMax = 400;
 const repeatsWithin = 4;
 
 /** Changes that every busy server makes often, and those that the console shows in another way. */
-const routine =
-  /^(?:membership|leader elected|ready to serve .*|member is alive again|(?:writing a )?snapshot(?: written)?)$/;
+const routine: ReadonlySet<string> = new Set([
+  'membership',
+  'leader elected',
+  'ready to serve client requests',
+  'log applied',
+  'bootstrap record signed',
+  'member is alive again',
+  'writing a snapshot',
+  'snapshot',
+  'snapshot written',
+]);
 
 type Level = TimelineEvent['level'];
 
@@ -103,7 +112,7 @@ export class Timeline {
     const wording = wordings.get(event);
     if (wording !== undefined) this.#add(...wording(fields));
     else if (event === 'role changed') this.#roleChanged(fields);
-    else if (level !== 'debug' && !routine.test(event)) {
+    else if (level !== 'debug' && !routine.has(event)) {
       const facts = Object.entries(fields).map(([name, value]) => `${name}: ${String(value)}`);
       // A name at its beginning stays as it is.
       const text = /^\S*[\d_.-]/.test(event) ? event : capital(event);

@@ -134,7 +134,7 @@ async function readFolder(options: FolderOptions, deps: HeldDeps): Promise<OpenF
     throw new QuorateError(
       'WRONG_CLUSTER',
       `data folder ${path} belongs to cluster "${belongsTo}", not "${clusterName}": use ` +
-        `another folder, or --cluster ${belongsTo}`,
+        `another folder, or --cluster ${belongsTo} (quorate etcd: --initial-cluster-token)`,
     );
   }
   refuseRanTwice(path, identity.incarnation);

@@ -48,8 +48,8 @@ export async function exportZooKeeper(
   // Ctrl-C ends the process at once.
   const remove = (): void => fs.rmSync(temporary, { force: true });
   try {
-    fs.mkdirSync(below, { recursive: true });
-    if (fs.readdirSync(below).length > 0) {
+    fs.mkdirSync(folder, { recursive: true });
+    if (fs.existsSync(below) && fs.readdirSync(below).length > 0) {
       throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another folder`);
     }
     process.once('exit', remove);
@@ -60,6 +60,7 @@ export async function exportZooKeeper(
     await fs.promises.writeFile(temporary, sealed(partsOf(machine, nodes)), { flush: true });
     // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
     const zxid = Math.ceil(numbersBehind(machine.znodes.zxid) / zxidsPerEpoch) * zxidsPerEpoch;
+    fs.mkdirSync(below, { recursive: true });
     await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
     await wait((done) => new NodeDisk().syncDirectory(below, done));
     const counts = { znodes: tree.size, ephemerals: tree.ephemeralCount, sessions: sessions.size };

@@ -9,6 +9,7 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
+import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { JuteReader } from '../../front/zookeeper/jute.js';
 import { readAcl } from '../../front/zookeeper/requests.js';
@@ -65,6 +66,9 @@ export interface ZooKeeperSummary {
 
 /** The files of one kind in a folder or in its `version-2`, by ascending zxid. */
 export function filesOf(folder: string, kind: 'snapshot' | 'log'): readonly NumberedFile[] {
+  if (fs.statSync(folder, { throwIfNoEntry: false })?.isFile()) {
+    throw new QuorateError('BAD_REQUEST', `${folder} is a file: name ZooKeeper's folder`);
+  }
   const below = join(folder, versionFolder);
   const place = fs.existsSync(below) ? below : folder;
   const files = fs.readdirSync(place).flatMap((name) => {

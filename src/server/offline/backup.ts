@@ -6,7 +6,7 @@
  * contains every record that its state refers to.
  */
 
-import { rmSync } from 'node:fs';
+import { rmSync, statSync } from 'node:fs';
 import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { pipe } from 'it-pipe';
@@ -129,6 +129,10 @@ export async function readWhole(
   file: string,
   progress: Reported,
 ): Promise<{ readonly backup: ReadBackup; readonly machine: Machine }> {
+  if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
+    const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
+    throw new QuorateError('BAD_REQUEST', `${file} is a folder: ${todo}`);
+  }
   const there: SegmentRange[] = [];
   let machine: Machine | null = null;
   const sink = {

@@ -238,7 +238,9 @@ class NodeFile implements DiskFile {
 
 function failure(operation: string, path: string, error: NodeJS.ErrnoException): DiskError {
   const code = error.code ?? 'EIO';
-  return { code, message: `${operation} ${path}: ${code} ${error.message}` };
+  // Node's own message has the form `CODE: reason, operation 'path'`.
+  const [, reason = error.message] = /^\w+: ([^,]+), \w+/.exec(error.message) ?? [];
+  return { code, message: `${operation} ${path}: ${code} ${reason}` };
 }
 
 /** The callback of an operation without a result. */

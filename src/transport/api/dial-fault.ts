@@ -25,7 +25,8 @@ export const secretFaults = {
   wanted: 'the server does not understand this client: it may need a secret (--secret-file)',
   another: 'the server rejected the secret: it may have another one, or none (--secret-file)',
   closedAtOnce:
-    'the server closed the connection at once: it may have no secret, or too many connections',
+    'the server closed the connection at once: it may have no secret or too many connections, ' +
+    "or this port is only for etcd's or ZooKeeper's clients",
 } as const;
 
 const secretFaultTexts: readonly string[] = Object.values(secretFaults);
