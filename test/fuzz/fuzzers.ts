@@ -1,6 +1,6 @@
 /**
  * A fuzzer for each parser that a client can reach without a login or a secret. Most send their
- * inputs to real servers. Three small parsers also run in this process, which is much faster.
+ * inputs to real servers. Four small parsers also run in this process, which is much faster.
  *
  * An input depends only on its seed. A failure names the seeds of the last inputs.
  */
@@ -17,6 +17,7 @@ import * as binary from './binary-inputs.js';
 import { Chance } from './chance.js';
 import { FuzzedServer, type Input, type Protection, type Way } from './fuzzed-server.js';
 import * as http from './http-inputs.js';
+import { mdnsDatagram } from './mdns-fuzzer.js';
 
 interface Remote {
   readonly input: Input;
@@ -56,6 +57,7 @@ export const fuzzers: Readonly<Record<string, Remote | Local>> = {
     return accepts(ProtobufError, () => decode(type, chance.damaged(bytes)));
   },
   tokens,
+  mdns: mdnsDatagram,
 };
 
 function accepts(refusal: new (...all: never[]) => Error, parse: () => unknown): boolean {

@@ -124,11 +124,11 @@ export function askAgain(clock: Clock, ask: () => void): Timer {
 }
 
 /** The announced peers, and when they were reported. */
-class Sightings {
-  readonly #init: LocalDiscoveryInit;
+export class Sightings {
+  readonly #init: Pick<LocalDiscoveryInit, 'self' | 'discovered'>;
   readonly #reported = new Map<PeerId, { addresses: string; atMillis: number }>();
 
-  constructor(init: LocalDiscoveryInit) {
+  constructor(init: Pick<LocalDiscoveryInit, 'self' | 'discovered'>) {
     this.#init = init;
   }
 
