@@ -191,9 +191,11 @@ test('a digest is a user only with its password, and ACLs still apply', () =>
     const ann = await stage.zooKeeper(`ann:${password}`);
     await ann.call({ op: 'addWatch', path: '/b', type: 1 });
     await root.call({ op: 'create', path: '/b' });
+    await ann.call({ op: 'getData', path: '/b', watch: true });
     await revoke(stage, 'znodes', '/b');
     await root.call({ op: 'delete', path: '/b' });
     await ann.call({ op: 'sync' });
+    assert.is((await ann.call({ op: 'checkWatches', path: '/b', type: 2 })).error, 0);
     assert.equal(ann.events, ['created /b']);
     assert.match(await askWord(stage.address, 'srvr'), 'Mode:');
     for (const word of ['mntr', 'dump']) assert.match(await askWord(stage.address, word), 'log in');

@@ -103,6 +103,8 @@ export class Watches {
     for (const [watcher, kinds] of own ?? []) {
       if ((kinds & wanted) === 0) continue;
       found.add(watcher);
+      // Without the permission the watch stays, or `checkWatches` would show the change.
+      if (!watcher.access.mayRead(path)) continue;
       this.#set(watcher, path, kinds & ~(wanted & (data | children)));
     }
     for (let above = place.parent; looksUp && above !== null; above = above.parent) {
