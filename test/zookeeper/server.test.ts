@@ -134,12 +134,31 @@ async function checkMonitoring(leader: string, client: ZkClient): Promise<void> 
   assert.match(mntr, /^(?:zk_\w+\t[^\t\n]+\n)+$/);
   assert.match(mntr, /^zk_server_state\tleader$.*^zk_synced_followers\t2$/ms);
   assert.match(await askWord(leader, 'conf'), /^(?:[\w.]+=.*\n|membership: \n)+$/);
-  assert.match(await askWord(leader, 'cons'), /^ \/127\.0\.0\.1:\d+\[1\]\(queued=0,.*to=30000/);
+  await checkConnections(leader);
   assert.match(await askWord(leader, 'dump'), 'Sessions with Ephemerals (0)');
   assert.match(await askWord(leader, 'gtmk'), 'not in the whitelist');
   const page = await fetch(`http://${leader}/commands/mntr`, { headers: { connection: 'close' } });
   const { command, error, znode_count } = (await page.json()) as Record<string, unknown>;
   assert.equal([command, error, znode_count], ['monitor', null, 4]);
+}
+
+/** Tools match these lines as a whole, so no field may be missing. */
+async function checkConnections(server: string): Promise<void> {
+  const client = await ZkClient.connect(server);
+  const id = `0x${client.session?.id.toString(16)}`;
+  await client.call({ op: 'exists', path: '/' });
+  const fields = [
+    `queued=0,recved=2,sent=2,sid=${id},lop=EXIS,est=\\d+,to=30000,lcxid=0x1,lzxid=0x[1-9a-f]\\w*`,
+    'lresp=\\d+,llat=0,minlat=0,avglat=0,maxlat=0',
+  ];
+  const address = '/127\\.0\\.0\\.1:\\d+';
+  const line = new RegExp(`^ ${address}\\[1\\]\\(${fields.join(',')}\\)$`, 'm');
+  assert.match(await askWord(server, 'cons'), line);
+  assert.match(
+    await askWord(server, 'dump'),
+    new RegExp(`^\tip: ${address} sessionId: ${id}$`, 'm'),
+  );
+  await client.call({ op: 'closeSession' });
 }
 
 test('a server that is not open asks other machines for the proof that it can check', () => {

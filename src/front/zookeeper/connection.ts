@@ -92,6 +92,13 @@ export class Traffic {
   timed = 0;
   totalMillis = 0;
   longestMillis = 0;
+  /** Of one connection: its last answered request, without pings. Null: it has had none. */
+  lastCode: number | null = null;
+  lastXid = 0;
+  lastZxid = 0;
+  /** When that request came, by the monotonic clock, and how long it took, milliseconds. */
+  lastCameAt = 0;
+  lastMillis = 0;
 
   reset(): void {
     Object.assign(this, new Traffic());
@@ -124,6 +131,7 @@ export interface ConnectionHost {
 /** A request that waits for the log, or for an earlier one that does. */
 interface Open {
   readonly xid: number;
+  readonly code: number;
   readonly request: Read | Write;
   readonly bytes: number;
   readonly cameAt: number;
@@ -271,13 +279,14 @@ export class Connection implements Reader, Renewed {
       return this.close('its session has ended or moved');
     }
     try {
-      const { xid, request, cameAt, meter, begun, audited } = this.#shift();
+      const open = this.#shift();
+      const { xid, request, cameAt, meter, begun, audited } = open;
       audited?.(errorName(error) ?? 'ok');
       const write = request as Write;
       this.#openWrites -= 1;
       writeWritten(this.out, write, { xid, zxid: this.host.book.zxid, error, nodes });
       this.#sent();
-      this.#time(cameAt);
+      this.#answered(open, this.#time(cameAt));
       meter.end(begun, errorName(error));
       if (write.request.op === 'auth') {
         this.identities = this.host.book.sessions.get(this.session)?.identities ?? [];
@@ -407,7 +416,7 @@ export class Connection implements Reader, Renewed {
     const meter = this.host.meterOf(operation);
     const audited =
       request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
-    const open = { xid, request, bytes, cameAt, meter, begun: meter.begin(), audited };
+    const open = { xid, code, request, bytes, cameAt, meter, begun: meter.begin(), audited };
     this.#delay(this.access.delay());
     if (request.kind !== 'write' && this.#open.length === 0) {
       this.#answer(open, request);
@@ -485,9 +494,20 @@ export class Connection implements Reader, Renewed {
     }
   }
 
-  #answer({ xid, meter, begun }: Open, read: Read): void {
-    meter.end(begun, errorName(answerRead(this, xid, read)));
+  #answer(open: Open, read: Read): void {
+    open.meter.end(open.begun, errorName(answerRead(this, open.xid, read)));
     this.#sent();
+    this.#answered(open, 0);
+  }
+
+  #answered({ xid, code, cameAt }: Open, millis: number): void {
+    const { traffic } = this;
+    traffic.lastCode = code;
+    // Proofs and restored watches have fixed, negative xids.
+    if (xid >= 0) traffic.lastXid = xid;
+    traffic.lastZxid = this.host.book.zxid;
+    traffic.lastCameAt = cameAt;
+    traffic.lastMillis = millis;
   }
 
   #shift(): Open {
@@ -501,13 +521,15 @@ export class Connection implements Reader, Renewed {
     this.host.traffic.sent += 1;
   }
 
-  #time(cameAt: number): void {
+  /** @returns how long the request took, milliseconds. */
+  #time(cameAt: number): number {
     const millis = this.host.deps.clock.monotonicMillis() - cameAt;
     for (const traffic of [this.traffic, this.host.traffic]) {
       traffic.timed += 1;
       traffic.totalMillis += millis;
       traffic.longestMillis = Math.max(traffic.longestMillis, millis);
     }
+    return millis;
   }
 
   #flush(): void {

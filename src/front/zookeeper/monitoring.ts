@@ -10,11 +10,40 @@ import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { Connection, Traffic } from './connection.js';
 import type { Connections } from './connections.js';
 import { configText, modeOf } from './members.js';
+import { opCode } from './requests.js';
 
 /** The version of ZooKeeper whose behaviour we follow. Clients choose features by it. */
 const zooKeeperVersion = '3.8.4';
 
 const notServing = 'This ZooKeeper instance is not currently serving requests';
+
+/** The names that ZooKeeper gives to requests in `cons`. It has none for the others. */
+const shortNames: Readonly<Record<number, string>> = {
+  [opCode.create]: 'CREA',
+  [opCode.create2]: 'CREA',
+  [opCode.createContainer]: 'CREA',
+  [opCode.createTtl]: 'CREA',
+  [opCode.delete]: 'DELE',
+  [opCode.exists]: 'EXIS',
+  [opCode.getData]: 'GETD',
+  [opCode.setData]: 'SETD',
+  [opCode.getAcl]: 'GETA',
+  [opCode.setAcl]: 'SETA',
+  [opCode.getChildren]: 'GETC',
+  [opCode.getChildren2]: 'GETC',
+  [opCode.getAllChildrenNumber]: 'GETACN',
+  [opCode.getEphemerals]: 'GETE',
+  [opCode.sync]: 'SYNC',
+  [opCode.check]: 'CHEC',
+  [opCode.multi]: 'MULT',
+  [opCode.multiRead]: 'MLTR',
+  [opCode.addWatch]: 'ADDW',
+  [opCode.checkWatches]: 'CHKW',
+  [opCode.removeWatches]: 'REMW',
+  [opCode.setWatches]: 'SETW',
+  [opCode.setWatches2]: 'STW2',
+  [opCode.whoAmI]: 'HOMI',
+};
 
 type Figures = Readonly<Record<string, string | number>>;
 
@@ -75,13 +104,16 @@ const localReports: typeof reports = {
     }
     return `${[...byPath].map(([path, ids]) => `${path}\n${ids}`).join('')}\n`;
   },
-  dump: ({ connections: { book } }) => {
+  dump: (server) => {
+    const { book } = server.connections;
     const owners = [...book.sessions.keys()].flatMap((id) => {
       const paths = book.tree.ephemeralsOf(id);
       return paths.length === 0 ? [] : [`${idOf(id)}:\n${indented(paths)}`];
     });
     const head = `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
-    return head + owners.join('');
+    const origin = ({ client, session }: Connection): string =>
+      `\tip: /${client.remoteAddress} sessionId: ${idOf(session)}\n`;
+    return `${head}${owners.join('')}Connections dump:\n${listOf(server, origin)}`;
   },
 };
 
@@ -254,8 +286,12 @@ function inFull(connection: Connection): string {
   const { session, establishedAt, timeoutMillis, traffic } = connection;
   const { avg_latency: average, max_latency: longest } = latencyOf(traffic);
   const times = `minlat=0,avglat=${Math.round(average)},maxlat=${longest}`;
-  const about = `sid=${idOf(session)},est=${establishedAt},to=${timeoutMillis}`;
-  return `${briefly(connection)},${about},${times}`;
+  const { lastCode, lastXid, lastZxid, lastCameAt, lastMillis } = traffic;
+  const operation = lastCode === null ? 'SESS' : (shortNames[lastCode] ?? 'NA');
+  const about = `sid=${idOf(session)},lop=${operation},est=${establishedAt},to=${timeoutMillis}`;
+  const lastIds = `lcxid=${idOf(lastXid)},lzxid=${idOf(lastZxid)}`;
+  const lastTimes = `lresp=${Math.round(lastCameAt + lastMillis)},llat=${Math.round(lastMillis)}`;
+  return `${briefly(connection)},${about},${lastIds},${lastTimes},${times}`;
 }
 
 function listOf({ connections }: Monitored, text: (connection: Connection) => string): string {
