@@ -237,6 +237,10 @@ const script: readonly Request[] = [
   stats,
   { op: 'delete', path: '/q/x' },
   stats,
+  // The usage is above this limit, so even a smaller value is refused, unless it is small enough.
+  { op: 'setData', path: '/q', data: 'abc' },
+  { op: 'setData', path: `${quota}/zookeeper_limits`, data: 'count=-1,bytes=-1=;byteHardLimit=3' },
+  ...['xyz', 'ab', 'a'].map((data): Request => ({ op: 'setData', path: '/q', data })),
   { op: 'delete', path: `${quota}/zookeeper_limits` },
   { op: 'create', path: '/q/z', data: 'more than ten bytes' },
   stats,

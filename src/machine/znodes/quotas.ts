@@ -20,13 +20,16 @@ export interface Growth {
   readonly bytes: number;
 }
 
-/** Whether this change of a node would exceed a hard limit. */
+/** Whether the usage would be above a hard limit after this change of a node. As in ZooKeeper, that
+ * also refuses a change that lowers the usage too little. */
 export function exceedsQuota(tree: ZnodeTree, place: Place, growth: Growth): boolean {
   const quota = quotaOf(tree, place);
   if (quota === null) return false;
   const exceeds = (usage: keyof Growth, limitName: string): boolean => {
     const limit = numberIn(quota.limits, limitName);
-    return growth[usage] > 0 && limit >= 0 && numberIn(quota.stats, usage) + growth[usage] > limit;
+    return (
+      growth[usage] !== 0 && limit >= 0 && numberIn(quota.stats, usage) + growth[usage] > limit
+    );
   };
   return exceeds('count', 'countHardLimit') || exceeds('bytes', 'byteHardLimit');
 }
