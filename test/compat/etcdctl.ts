@@ -113,7 +113,7 @@ async function leases(ctl: Transcript): Promise<void> {
   await ctl.all(`lease revoke ${lease}`, `lease revoke ${lease}`, `lease timetolive ${lease}`);
   await ctl.all(`lease keep-alive ${lease}`, `put leased 3 --lease ${lease}`, 'get leased');
   await ctl.run('lock door echo inside');
-  await ctl.until('lock door', /\n/, () => ctl.run('get door --prefix --keys-only'));
+  await ctl.until('lock door', /\n\n/, () => ctl.run('get door --prefix --keys-only'));
   await ctl.until('elect vote ann', /ann\n/, () => ctl.until('elect vote --listen', /ann\n/));
 }
 
@@ -154,6 +154,8 @@ async function members(ctl: Transcript): Promise<void> {
 }
 
 async function users(ctl: Transcript): Promise<void> {
+  // A member of etcd may refuse a token that another one has just made.
+  const endpoint = `--endpoints=${(await ctl.cluster.leader()).address}`;
   await ctl.all('auth status', 'auth enable', 'user add root:secret', 'user grant-role root root');
   await ctl.all('user add ann:old', 'user add ann:old', 'role add reader', 'role add root');
   await ctl.run('user passwd ann --interactive=false', { input: 'new\n' });
@@ -161,7 +163,7 @@ async function users(ctl: Transcript): Promise<void> {
   await ctl.all('role grant-permission reader readwrite x z', 'role get reader', 'role list');
   await ctl.all('user get ann --detail', 'user list', 'auth enable', 'get a');
   const as = (user: string, ...commands: string[]): Promise<void> =>
-    ctl.all(...commands.map((command) => `${command} --user ${user}`));
+    ctl.all(...commands.map((command) => `${command} --user ${user} ${endpoint}`));
   await as('ann:old', 'get a');
   await as('ann:new', 'get a', 'put a 1', 'put y 1', 'watch b', 'user list', 'user get ann');
   await as('root:secret', 'auth status', 'role revoke-permission reader x z', 'user delete root');
