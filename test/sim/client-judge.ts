@@ -18,7 +18,7 @@ import type {
 } from '../../src/machine/commands/key-commands.js';
 import type { Index } from '../../src/raft/types.js';
 import type { StreamRecord } from '../../src/wire/client/client-messages.js';
-import { type KeyModel, modelResult } from '../machine/key-model.js';
+import { type KeyModel, type ModelResult, modelResult } from '../machine/key-model.js';
 import { lockedStream } from './lock-work.js';
 import { type KeyState, type MachineModel, textOf } from './machine-model.js';
 import type { Marks } from './marks.js';
@@ -142,11 +142,12 @@ export class ClientChecker {
     this.#readDone(since);
   }
 
-  /** Checks the result of a transaction against the store right before it. */
-  transacted(op: TxnOp, reported: TransactionResult, since: Since): void {
+  /** Checks the result of a transaction against the store right before it.
+   * @param hasVersions false: the protocol does not report the version of a put */
+  transacted(op: TxnOp, reported: TransactionResult, since: Since, hasVersions = true): void {
     const { revision, succeeded, results } = reported;
     const before = revision - (hasWritten(results) ? 1 : 0);
-    this.#fits(op, { kind: 'txn', succeeded, results }, before);
+    this.#fits(op, { kind: 'txn', succeeded, results }, before, hasVersions);
     this.#isFresh(before, since);
     this.done += 1;
   }
@@ -161,11 +162,12 @@ export class ClientChecker {
     );
   }
 
-  #fits(op: KeyOp, reported: KeyResult, revision: number): void {
+  #fits(op: KeyOp, reported: KeyResult, revision: number, hasVersions = true): void {
     const known = this.#model.revision;
     demand(revision <= known, () => `revision ${revision} was told, there are ${known}`);
     const given = modelResult(reported);
-    const right = this.#model.store.wouldGive(op, revision);
+    const whole = this.#model.store.wouldGive(op, revision);
+    const right = hasVersions ? whole : withoutVersions(whole);
     demand(
       isDeepStrictEqual(given, right),
       () => `at revision ${revision}: ${JSON.stringify([op, given])}, not ${JSON.stringify(right)}`,
@@ -336,4 +338,10 @@ function hasWritten(results: readonly KeyResult[]): boolean {
 function isSame(state: KeyState, value: string | null, revision: number): boolean {
   if (state.value === null || value === null) return state.value === value;
   return state.value === value && state.revision === revision;
+}
+
+function withoutVersions(result: ModelResult): ModelResult {
+  const { kind, results = [] } = result as { kind?: string; results?: readonly ModelResult[] };
+  const put = kind === 'put' && { createRevision: 0, version: 0 };
+  return { ...result, ...put, ...(kind === 'txn' && { results: results.map(withoutVersions) }) };
 }

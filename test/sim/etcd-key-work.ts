@@ -182,8 +182,8 @@ export class EtcdKeyWork {
 
   #check(op: TxnOp, response: TxnResponse, revision: number, since: Since): void {
     const { validate } = this.#client.world;
-    const { succeeded, results } = txnResult(op, response, validate.store.states[revision] ?? []);
-    validate.transacted(op, { revision, succeeded, results }, since);
+    const { succeeded, results } = txnResult(op, response);
+    validate.transacted(op, { revision, succeeded, results }, since, false);
     this.#keys.revision = revision;
   }
 

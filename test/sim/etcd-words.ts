@@ -18,9 +18,7 @@ import type {
   TxnOp,
   TxnResult,
 } from '../../src/machine/commands/key-commands.js';
-import type { ModelPair } from '../machine/key-model.js';
 import type { Rpc } from './grpc-channel.js';
-import { textOf } from './machine-model.js';
 import { demand } from './violation.js';
 
 function rpc<Q extends Fields, R extends Fields>(
@@ -137,29 +135,22 @@ export function rangeResult({ kvs, more, count }: Response<'range'>): Omit<Range
   return { keys: kvs.map(pairOf), more, count };
 }
 
-/** The result of a transaction. etcd does not report the version of a put.
- * @param after the keys of the model after the transaction, from which that is taken */
-export function txnResult(
-  op: TxnOp,
-  response: TxnResponse,
-  after: readonly ModelPair[],
-): TxnResult {
+/** The result of a transaction. etcd does not report the version of a put, so that is 0. */
+export function txnResult(op: TxnOp, response: TxnResponse): TxnResult {
   const { succeeded, responses } = response;
   const ops = succeeded ? op.success : op.failure;
   demand(responses.length === ops.length, () => `${responses.length} results of ${ops.length}`);
-  const results = ops.map((each, at) => resultOf(each, responses[at] as ResponseOp, after));
+  const results = ops.map((each, at) => resultOf(each, responses[at] as ResponseOp));
   return { kind: 'txn', succeeded, results };
 }
 
-function resultOf(op: KeyOp, response: ResponseOp, after: readonly ModelPair[]): KeyResult {
+function resultOf(op: KeyOp, response: ResponseOp): KeyResult {
   const { response_range: range, response_put: put, response_delete_range: deleted } = response;
   if (range !== undefined) return { kind: 'range', ...rangeResult(range) };
   if (deleted !== undefined) {
     return { kind: 'deleted', count: deleted.deleted, prevKvs: deleted.prev_kvs.map(pairOf) };
   }
-  if (put === undefined) return txnResult(op as TxnOp, response.response_txn as TxnResponse, after);
-  const name = textOf((op as PutOp).key);
-  const { createRevision = 0, version = 0 } = after.find(({ key }) => key === name) ?? {};
+  if (put === undefined) return txnResult(op as TxnOp, response.response_txn as TxnResponse);
   const prevKv = put.prev_kv === undefined ? null : pairOf(put.prev_kv);
-  return { kind: 'put', createRevision, version, prevKv };
+  return { kind: 'put', createRevision: 0, version: 0, prevKv };
 }

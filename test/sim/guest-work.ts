@@ -39,8 +39,7 @@ export class GuestWork {
   readonly #rng: Rng;
   readonly #host: number;
   readonly #processes: readonly [SimProcess, SimProcess];
-  readonly #operator: Client;
-  readonly #guest: Client;
+  #clients: { readonly operator: Client; readonly guest: Client } | null = null;
   readonly #reading = new Set<Guarded>();
   #zooKeeper: ZkClient | 'dialling' | null = null;
   #open = 0;
@@ -51,15 +50,20 @@ export class GuestWork {
     this.#host = host;
     this.#rng = new Rng(world.chances.etcd.uint32());
     this.#processes = [world.newProcess('operator 2'), world.newProcess(`${guest} 2`)];
-    this.#operator = this.#client(this.#processes[0]);
-    this.#guest = this.#client(this.#processes[1]);
   }
 
   /** The next step of both. */
   step(): void {
     if (!this.#world.checkers.model.auth.facts.has('on') || this.#open >= openMax) return;
-    this.#operate();
-    this.#visit();
+    // A client without the id could take a server of another cluster for its own.
+    const { clusterId } = this.#world.clients.find((one) => one.clusterId !== null) ?? {};
+    if (clusterId == null) return;
+    this.#clients ??= {
+      operator: this.#client(this.#processes[0], clusterId),
+      guest: this.#client(this.#processes[1], clusterId),
+    };
+    this.#operate(this.#clients.operator);
+    this.#visit(this.#clients.guest);
     if (this.#world.swarm.faults.has(zooKeeperClass)) this.#visitZooKeeper();
   }
 
@@ -71,18 +75,18 @@ export class GuestWork {
     }
   }
 
-  #client(process: SimProcess): Client {
-    const { network, clients, swarm } = this.#world;
+  #client(process: SimProcess, clusterId: string): Client {
+    const { network, swarm } = this.#world;
     const { timeoutMillis, preferLeader } = swarm.workload;
-    const cluster = { targets: this.#world.addresses(), clusterId: clients[0]?.clusterId ?? null };
+    const cluster = { targets: this.#world.addresses(), clusterId };
     const settings = settleOptions({ ...cluster, timeoutMillis, preferLeader });
     const dialer = simDialer({ host: this.#host, process }, network, 1 << 20);
     return new Client(new ClientCore(settings, { dialer, clock: process, rng: this.#rng }));
   }
 
-  #operate(): void {
+  #operate(operator: Client): void {
     if (this.#rng.below(changesEvery) > 0) {
-      return this.#when(this.#operator.append(this.#text(), { stream: name }));
+      return this.#when(operator.append(this.#text(), { stream: name }));
     }
     const range = this.#rng.below(2) === 0 ? named('streams', name) : named('znodes', path);
     const has = this.#world.checkers.model.auth.facts.has(`permission ${range.space}`);
@@ -90,11 +94,10 @@ export class GuestWork {
     const change = has
       ? ({ kind: 'revokePermission', role: guest, range } as const)
       : ({ kind: 'grantPermission', role: guest, permission } as const);
-    this.#when(this.#operator.changeAuth(change, { timeoutMillis: undefined, signal: undefined }));
+    this.#when(operator.changeAuth(change, { timeoutMillis: undefined, signal: undefined }));
   }
 
-  #visit(): void {
-    const client = this.#guest;
+  #visit(client: Client): void {
     const { model, commits } = this.#world.checkers;
     const since = commits.commitMax;
     const kind = this.#rng.below(4);
