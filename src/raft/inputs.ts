@@ -11,6 +11,8 @@ export interface Proposal {
   readonly ref: number;
   readonly timeMillis: number;
   readonly data: Uint8Array;
+  /** Followers learn of its commit at once, not with the next append or tick. @default false */
+  readonly isUrgent?: boolean;
 }
 
 /** Every input of the core. */

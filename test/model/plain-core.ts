@@ -66,7 +66,7 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
   ],
   Leading: [
     ...['followers', 'reads', 'firstIndex', 'sinceTick', 'alone', 'transfer', 'uncommittedBytes'],
-    ...['heartbeatTick', 'matches', 'rounds', 'heard', '_state'],
+    ...['urgentIndex', 'heartbeatTick', 'matches', 'rounds', 'heard', '_state'],
   ],
   Progress: [
     ...['id', 'match', 'next', 'state', 'pendingSnapshot', 'sequence', 'floor', 'probeSent'],
@@ -113,6 +113,7 @@ function copyLeading(leading: Leading, state: CoreState): Leading {
   const { firstIndex, sinceTick, heartbeatTick, uncommittedBytes } = leading;
   const transfer = leading.transfer === null ? null : { ...leading.transfer };
   Object.assign(copy, { firstIndex, sinceTick, heartbeatTick, uncommittedBytes, transfer });
+  copy.urgentIndex = leading.urgentIndex;
   for (const [id, progress] of leading.followers) {
     copy.followers.set(id, copyProgress(progress as PlainProgress));
   }

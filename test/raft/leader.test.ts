@@ -221,6 +221,18 @@ test('followers learn of a commit with the next append, or at the next tick, and
   assert.equal(appends(core.step({ type: 'tick' })), []);
 });
 
+test('followers learn at once of the commit of the last urgent proposal', () => {
+  const core = leader({ options: { heartbeatTicks: 5 } });
+  for (const ref of [1, 2]) {
+    const proposals = [{ ref, timeMillis: 0, data: new Uint8Array(1), isUrgent: true }];
+    persistAll(core, core.step({ type: 'propose', proposals }));
+  }
+  assert.equal(appends(report(core, ok(2, 5, 2))), [], 'the next commit follows soon');
+  const told = appends(report(core, ok(2, 6, 3))).map(({ to, commit }) => `${to}: ${commit}`);
+  assert.equal(told, ['2: 6', '3: 6']);
+  assert.equal(appends(core.step({ type: 'tick' })), []);
+});
+
 test('a leader that hears no quorum for an election timeout resigns and refuses its reads', () => {
   const core = leader({ members: 5 });
   core.step({ type: 'read', ref: 8 });

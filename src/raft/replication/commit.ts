@@ -22,10 +22,12 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
   if (index <= state.commit || log.termAt(index) !== state.term) return;
   leading.uncommittedBytes -= log.bytesBetween(state.commit + 1, index);
   const first = !leading.ownTermCommitted;
+  const isUrgent = state.commit < leading.urgentIndex && leading.urgentIndex <= index;
   state.commitTo(index);
   if (first) startRound(state, leading);
   // Followers receive the commit index with the next append, or at the next tick (tickLeader).
-  // Sending it at once would double the messages of a single append, and nothing waits for it.
+  // Sending it at once would double the messages of a single append (docs/adr/0012, 0100).
+  if (isUrgent) broadcastCommit(state, leading);
   settleConfiguration(state, leading);
 }
 

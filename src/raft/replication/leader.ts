@@ -83,6 +83,7 @@ function takeIn(state: CoreState, leading: Leading, proposals: readonly Proposal
     bytes += entryBytes(entry);
     index++;
     entries.push(entry);
+    if (proposal.isUrgent === true) leading.urgentIndex = index;
     state.emit({ type: 'accepted', ref: proposal.ref, index, term });
   }
   return entries;

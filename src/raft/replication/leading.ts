@@ -47,6 +47,8 @@ export class Leading {
   transfer: Transfer | null = null;
   /** Bytes of uncommitted entries in the log. */
   uncommittedBytes = 0;
+  /** The last entry of an urgent proposal. */
+  urgentIndex: Index = 0;
   heartbeatTick: number;
   /** The last index that each member is known to have on disk, this server included. */
   readonly matches: IndexSource;

@@ -15,6 +15,7 @@ import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import type { Usage } from '../../base/usage.js';
 import type { Reply } from '../../machine/commands/commands.js';
+import { commandFormats } from '../../machine/formats.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
@@ -334,6 +335,8 @@ export class Requests {
       ref,
       timeMillis: Math.floor(this.#clock.wallMillis()),
       data: request.command,
+      // ZooKeeper's clients read from their own server, and expect the writes of others there.
+      isUrgent: request.command[0] === commandFormats.writeZnodes.code,
     });
   }
 

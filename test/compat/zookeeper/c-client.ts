@@ -19,7 +19,8 @@ export const npmZooKeeper: Check = {
     cpSync(join(packages, 'zookeeper'), cwd, { recursive: true });
     symlinkSync(packages, stage.path('node_modules'));
     const ava = [join(packages, '.bin/ava'), '--timeout', '2m', 'tests/integration/*.js'];
-    const output = await outputOf([...ava, '--', stage.addresses.join()], { cwd });
+    // One test reads the node of another client without `sync`, so both need the same server.
+    const output = await outputOf([...ava, '--', `${stage.addresses.at(-1)}`], { cwd });
     return `${/\d+(?= tests passed)/.exec(output)} of its own tests passed`;
   },
 };

@@ -39,7 +39,13 @@ export const zkCli: Check = {
     const theirs = await linesOf(zooKeeper.address);
     assert.match(theirs.join(), 'Created /a/n0000000000');
     await stage.withoutLeader(async () => {
-      assert.equal(await linesOf(stage.servers.running[0]?.address as string), theirs);
+      const ours = await linesOf(stage.servers.running[0]?.address as string);
+      const only = (a: readonly string[], b: readonly string[]) => a.filter((l) => !b.includes(l));
+      assert.equal(
+        ours,
+        theirs,
+        `Quorate: ${only(ours, theirs)}\nZooKeeper: ${only(theirs, ours)}`,
+      );
     });
     return `it printed the same ${theirs.length} lines as with ZooKeeper`;
   },
