@@ -50,5 +50,9 @@ export const leftOut: LeftOut = {
     'integration/TestV3StorageQuotaAPI',
   ],
   'it expects that both servers of a new cluster of two vote': ['lease/TestLeaseWithRequireLeader'],
+  'they expect that a new leader gives each lease its whole time again': [
+    'integration/TestV3LeaseFailover',
+    'integration/TestV3LeasePromote',
+  ],
   'it gives the servers different quotas': ['integration/TestV3StorageQuotaApply'],
 };
