@@ -50,9 +50,11 @@ export const leftOut: LeftOut = {
     'integration/TestV3StorageQuotaAPI',
   ],
   'it expects that both servers of a new cluster of two vote': ['lease/TestLeaseWithRequireLeader'],
-  'they expect that a new leader gives each lease its whole time again': [
-    'integration/TestV3LeaseFailover',
+  'it expects that a new leader gives each lease its whole time again': [
     'integration/TestV3LeasePromote',
+  ],
+  'it needs the same on a busy machine, where it looks at its lease too late': [
+    'integration/TestV3LeaseFailover',
   ],
   'it gives the servers different quotas': ['integration/TestV3StorageQuotaApply'],
 };
