@@ -38,9 +38,12 @@ export class RealEtcd {
   /** `host:port` */
   readonly address: string;
   readonly #words: readonly string[];
+  readonly #program: string;
   #process: ChildProcess | null = null;
 
-  private constructor(data: string, clients: number, peers: number, flags: Flags) {
+  private constructor(program: string, data: string, ports: readonly number[], flags: Flags) {
+    const [clients, peers] = ports;
+    this.#program = program;
     this.address = `127.0.0.1:${clients}`;
     const options = {
       'data-dir': data,
@@ -60,10 +63,16 @@ export class RealEtcd {
   static async start(
     data: string,
     flags: Flags = { 'max-request-bytes': '8000000' },
+    program = etcdProgram('etcd'),
   ): Promise<RealEtcd> {
-    const etcd = new RealEtcd(data, await freePort(), await freePort(), flags);
+    const etcd = new RealEtcd(program, data, [await freePort(), await freePort()], flags);
     await etcd.start();
     return etcd;
+  }
+
+  /** Starts the system's own etcd, which may be older than that of `make etcd-deps`. */
+  static startOld(data: string): Promise<RealEtcd> {
+    return RealEtcd.start(data, undefined, 'etcd');
   }
 
   /** Starts one from a snapshot file. */
@@ -76,7 +85,7 @@ export class RealEtcd {
 
   /** Starts it again, with the same address. */
   async start(): Promise<void> {
-    const etcd = spawn(etcdProgram('etcd'), this.#words, { stdio: ['ignore', 'ignore', 'pipe'] });
+    const etcd = spawn(this.#program, this.#words, { stdio: ['ignore', 'ignore', 'pipe'] });
     this.#process = etcd;
     await new Promise<void>((resolve, reject) => {
       let log = '';

@@ -53,9 +53,9 @@ interface Stage {
   readonly client: Client;
 }
 
-function withStage(use: (stage: Stage) => Promise<void>): Promise<void> {
+function withStage(use: (stage: Stage) => Promise<void>, start = RealEtcd.start): Promise<void> {
   return withFolder(async (folder) => {
-    await using etcd = await RealEtcd.start(`${folder}/etcd`);
+    await using etcd = await start(`${folder}/etcd`);
     const data = `${folder}/quorate`;
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const address = server.addresses[0] as string;
@@ -97,7 +97,7 @@ testWithEtcd('it copies, follows, and survives a restart and a compaction of etc
     // At another address, so that the mirror cannot see these changes before they are compacted.
     await Promise.all([running.next('waiting'), etcd.kill()]);
     {
-      await using hidden = await RealEtcd.start(`${folder}/etcd`);
+      await using hidden = await RealEtcd.startOld(`${folder}/etcd`);
       using unseen = new Contents(hidden.address);
       await hidden.ctl('del', '--prefix', 'K2');
       await unseen.put('K3/0', 'y');
@@ -110,17 +110,18 @@ testWithEtcd('it copies, follows, and survives a restart and a compaction of etc
     await assertEqual(stage, running);
     assert.equal(await client.get('K4/0'), unchanged);
 
-    // The compaction is at the only change that the mirror has missed: a deletion.
+    // The compaction is at the only change that the mirror has missed: a deletion. Old versions of
+    // etcd omit its event.
     await Promise.all([running.next('waiting'), etcd.kill()]);
     {
-      await using hidden = await RealEtcd.start(`${folder}/etcd`);
+      await using hidden = await RealEtcd.startOld(`${folder}/etcd`);
       using unseen = new Contents(hidden.address);
       await hidden.ctl('del', 'K4/0');
       await unseen.compact(await unseen.revision());
     }
     await etcd.start();
     await assertEqual(stage, running);
-  }),
+  }, RealEtcd.startOld),
 );
 
 testWithEtcd('it renews leases while etcd is down, and stops when another client writes', () =>

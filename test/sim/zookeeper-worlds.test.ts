@@ -50,7 +50,7 @@ async function play(
 
 test('clients of ZooKeeper get what they are promised, while servers fail', async () => {
   const marks = new Marks();
-  for (let seed = 1; seed <= sample(2, 100); seed++) {
+  for (let seed = 1; seed <= sample(4, 100); seed++) {
     marks.add((await play(seed, mixes[seed % mixes.length] ?? [])).entries());
   }
   const wanted = [
