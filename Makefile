@@ -273,7 +273,7 @@ zookeeper-deps: ## Install ZooKeeper and kazoo with apt-get; tests use them
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install ZooKeeper and kazoo, or their tests are skipped" >&2; fi
 
-CLIENTS = $(HOME)/.cache/quorate/clients
+client_folder = $(HOME)/.cache/quorate/clients
 compat-deps: etcd-deps ## Install the programs of make compat, with micromamba, apt-get and npm
 	@if [ -e "$(TOOLS)/bin/kube-apiserver" ]; then :; \
 	elif command -v micromamba >/dev/null; then micromamba create -y -q -p "$(TOOLS)" -c conda-forge \
@@ -286,8 +286,8 @@ compat-deps: etcd-deps ## Install the programs of make compat, with micromamba, 
 	    python3-futurist python3-hypothesis python3-mock python3-oslotest python3-pytest; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
 	else echo "install Patroni, and etcd's clients for Python" >&2; fi
-	@[ -d "$(CLIENTS)/python-etcd3" ] || test/compat/install-clients.sh "$(CLIENTS)"
-	@[ -d "$(CLIENTS)/node_modules/etcd3" ] || npm install --prefix "$(CLIENTS)" --ignore-scripts \
+	@[ -d "$(client_folder)/python-etcd3" ] || test/compat/install-clients.sh "$(client_folder)"
+	@[ -d "$(client_folder)/node_modules/etcd3" ] || npm install --prefix "$(client_folder)" --ignore-scripts \
 	  --no-audit --no-fund --loglevel=error etcd3@1.1.2
 
 compat-deps: zookeeper-compat-deps
