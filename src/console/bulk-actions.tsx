@@ -89,7 +89,9 @@ function Task({ space, job, load, done, close }: TaskProps): VNode {
     );
     return () => stop.abort();
   }, []);
-  const pairs = loaded.value ?? [];
+  // The znodes below /zookeeper describe their own cluster.
+  const isReserved = (key: string) => space === 'znodes' && `${key}/`.startsWith('/zookeeper/');
+  const pairs = (loaded.value ?? []).filter(({ key }) => job === 'Export' || !isReserved(key));
   const source = job === 'Copy' ? commonFolder(pairs) : '';
   const prefix = target === null ? source : bytesOf(target);
   const renamed = (key: string): string => prefix + key.slice(source.length);
@@ -146,11 +148,12 @@ const results = { Export: 'exported', Copy: 'copied', Delete: 'deleted', Import:
 function effectOf(job: Job, space: Space): string {
   const inSteps = `It takes ${changesMax} ${space} at a time, so programs may see it half done.`;
   const without = `without their ${space === 'keys' ? 'leases' : 'ACLs and sessions'}`;
+  const kind = space === 'keys' ? '' : 'New znodes are persistent, also those of locks. ';
   return {
     Export: `This saves the names and values of these ${space} in a JSON file, ${without}.`,
-    Copy: `This writes the values under new names, ${without}. ${inSteps}`,
+    Copy: `This writes the values under new names, ${without}. ${kind}${inSteps}`,
     Delete: `This deletes these ${space}, and stops if one has changed since now. ${inSteps}`,
-    Import: `This writes the ${space} of the file. ${inSteps}`,
+    Import: `This writes the ${space} of the file. ${kind}${inSteps}`,
   }[job];
 }
 

@@ -162,6 +162,8 @@ test('znodes are exported with all below them, and changed all or not at all', a
     ['NOT_FOUND', '/e/none', null, null],
     ['NOT_FOUND', '/e'.repeat(11), '', 0],
     ['BAD_REQUEST', 'e', '', 0],
+    ['BAD_REQUEST', '/', 'x', 0],
+    ['BAD_REQUEST', '/zookeeper/config', 'x', null],
     ['BAD_REQUEST', '/e/\xff', '', 0],
   ] as const) {
     assert.is((await write(['/e/new/child', '', 0], change)).code, code, String(change));
@@ -169,6 +171,10 @@ test('znodes are exported with all below them, and changed all or not at all', a
   }
   await write(['/e/a/b', null, revision], ['/e/a', 'last', revision]);
   assert.equal(await shown(), ['/e/a=last', '/e=']);
+  await write(['/queue/n0000000001', '', 0]);
+  const zk = await ZkClient.connect(stage.address);
+  assert.is((await zk.call({ op: 'create', path: '/queue/n', flags: 2 })).error, 0);
+  zk.close();
 });
 
 test('a followed answer with very long keys is an error, and does not end the server', async () => {

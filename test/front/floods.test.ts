@@ -92,8 +92,14 @@ test('unfinished requests have a memory limit', async () => {
   try {
     await within(20_000, 'the larger one is closed', once(large, 'close'));
     assert.equal([small.destroyed, front.usages()[0]?.overflows], [false, 1]);
-    const twins = [grpc(4), grpc(4)].map((socket) => once(socket, 'close'));
-    await within(20_000, 'two of the same size are both closed', Promise.all(twins));
+    const calls = attacks['streams']?.next?.()() as Uint8Array;
+    const thirty = [
+      attacks['streams']?.starts[0] as Uint8Array,
+      calls.subarray(0, (30 * calls.length) / 500),
+    ];
+    const twins = [1, 2].map(() => once(dial(port, Buffer.concat(thirty)), 'close'));
+    await within(20_000, 'two with many small calls are both closed', Promise.all(twins));
+    assert.is(front.usages()[0]?.overflows, 3, 'one with a large call stays');
     assert.is(await statusOf(json(110_000, 200_000)), '429');
     assert.is(await statusOf(json(90_000, 90_000)), '200', 'the memory is free again');
   } finally {

@@ -78,4 +78,16 @@ for (const leads of [false, true]) {
   });
 }
 
+test('with a long heartbeat interval, the parts of a member still see the time pass', () => {
+  const options = { heartbeatTicks: 5, electionTicksMin: 15, electionTicksMax: 30 };
+  const [clock, core] = [new HandClock(), loneCore({ members: 1, options })];
+  let ticks = 0;
+  const events = { ticked: () => (ticks += 1), fatal: assert.unreachable };
+  const deps = { core, store: {} as LogStore, clock, events: events as unknown as DriverEvents };
+  core.start = () => [];
+  new Driver(600, deps).start();
+  while (clock.monotonicMillis() < 60_000) clock.pass(100);
+  assert.is(ticks, 100);
+});
+
 test.run();

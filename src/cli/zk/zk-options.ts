@@ -80,7 +80,7 @@ function znodeCommand(zk: Command, name: string, description: string): Command {
     .option('--cacert <file>', "use TLS, and trust this authority's certificate", readName)
     .option('--cert <file>', 'use TLS with this client certificate', readName)
     .option('--key <file>', 'private key of the client certificate', readName)
-    .addHelpText('after', '\nFor ACLs of the scheme digest, set QUORATE_ZK_USER to NAME:PASSWORD.');
+    .addHelpText('after', '\nTo log in, give --user, or set QUORATE_ZK_USER to NAME:PASSWORD.');
 }
 
 function running(name: 'listZnodes' | 'getZnode' | 'watchZnode' | 'deleteZnode') {

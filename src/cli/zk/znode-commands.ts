@@ -49,8 +49,9 @@ export async function withSession(
     throw new UsageError("ZooKeeper's protocol has no cluster id: omit --cluster-id");
   }
   const tls = await tlsOf(flags);
-  const owner = process.env['QUORATE_ZK_USER'] || null;
-  const { user, password } = owner === null ? await loginOf(flags) : {};
+  // Not by QUORATE_USER: without TLS, this protocol sends the password as plain text.
+  const { user, password } = flags.user === undefined ? {} : await loginOf(flags);
+  const owner = (user === undefined && process.env['QUORATE_ZK_USER']) || null;
   const client = await ZooKeeperClient.connect({
     targets: await checkedTargets(targetsOf(flags)),
     timeoutMillis: timeLimitOf(flags),

@@ -18,6 +18,9 @@ import { operate, outcomeOf } from './context.js';
 import type { Actions, Change } from './messages.js';
 import { changeUsers, type UserMeans } from './users.js';
 
+/** With their default settings, ZooKeeper's clients can still read a node of this size. */
+const znodeBytesMax = 1_000_000;
+
 /** What an action works with. */
 export interface Means extends UserMeans {
   /** It acts in the name of the operator. */
@@ -92,6 +95,9 @@ async function writeKeys(changes: readonly Change[], { session }: Means): Promis
 
 async function writeZnodes(changes: readonly Change[], means: Means): Promise<string> {
   const edits = changes.map(({ key, value, expected }) => {
+    if ((value?.length ?? 0) > znodeBytesMax) {
+      throw new QuorateError('TOO_LARGE', `a znode may have ${znodeBytesMax} bytes at most`);
+    }
     const path = decodeUtf8(textBytes(key)) ?? '';
     return { path, data: value === null ? null : textBytes(value), expected };
   });

@@ -33,7 +33,7 @@ export interface Browsable {
   value(context: Context, key: string, revision: number): Uint8Array | null;
   /** Null: it does not exist. */
   pair(context: Context, key: string): Pair | null;
-  /** The places between which all keys with a prefix are, and the key that it stands for too. */
+  /** The range of the keys with this prefix. `top` is the znode above them. */
   placesOf(prefix: string): Places & { readonly top: string | null };
   /** Visits the keys from a place on, until `take` returns false. A hidden key is empty. */
   walk(

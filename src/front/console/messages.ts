@@ -201,7 +201,7 @@ export interface Questions {
   value: [{ space: Space; key: string; revision: number }, string];
   search: [{ space: Space; text: string; from: string }, Part<Hit> & { scanned: number }];
   /** The values of some keys, or of those with a prefix. Keys that do not exist are left out.
-   * The prefix of a znode's descendants includes that znode. */
+   * For znodes, the prefix `/a/` also returns `/a`. */
   pairs: [
     { space: Space; keys: readonly string[]; prefix: string | null; from: string },
     Part<Pair>,

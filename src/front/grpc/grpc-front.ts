@@ -44,6 +44,9 @@ const callsPerReadMax = 512;
 /** The memory for open requests of HTTP/2, and again for unfinished bodies of JSON, bytes. */
 const heldBytesDefault = 256 * 1024 * 1024;
 
+/** A call with less memory has received little more than its headers, bytes. */
+const smallCallBytes = 4096;
+
 /** Largest message, bytes: etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
 const messageBytesDefault = 2 * 1024 * 1024;
 const additionalBytes = 512 * 1024;
@@ -244,8 +247,9 @@ export class GrpcFront implements Front {
     });
   }
 
-  /** Closes the connections that hold the most, and those that hold nearly as much. Otherwise each
-   * of an attacker's other connections would fill the memory again. */
+  /** Closes the connections that hold the most, and those that hold nearly as much in small
+   * calls. Otherwise each of an attacker's other connections would fill the memory again, and small
+   * calls take much time to fill it. */
   #freeMemory(): void {
     const memory = this.#memory;
     // Calls may have ended since the last tick.
@@ -254,7 +258,8 @@ export class GrpcFront implements Front {
     const sorted = [...this.#active].sort((a, b) => b.heldBytes - a.heldBytes);
     const manyBytes = (sorted[0]?.heldBytes ?? 0) / 2;
     for (const connection of sorted) {
-      if (memory.used <= memory.limit && connection.heldBytes < manyBytes) return;
+      const isAlike = connection.heldBytes >= manyBytes && connection.hasSmallCalls;
+      if (memory.used <= memory.limit && !isAlike) continue;
       memory.used -= connection.heldBytes;
       memory.overflows += 1;
       connection.cut();
@@ -333,6 +338,10 @@ class GrpcConnection {
 
   get heldBytes(): number {
     return this.#http2.heldBytes;
+  }
+
+  get hasSmallCalls(): boolean {
+    return this.heldBytes < smallCallBytes * this.#http2.streamCount;
   }
 
   /** Ends it at once, as a flood. */

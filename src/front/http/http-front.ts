@@ -203,6 +203,9 @@ export class HttpFront implements Front {
       // Between two replicas there are no checks, but the process is alive.
       case '/livez':
         return plain(200, 'ok');
+      case '/health':
+      case '/readyz':
+        return plain(503, 'this server serves no clients now');
       case '/ready':
         return this.#ready();
       case '/status': {

@@ -20,8 +20,8 @@ export interface Growth {
   readonly bytes: number;
 }
 
-/** Whether the usage would be above a hard limit after this change of a node. As in ZooKeeper, that
- * also refuses a change that lowers the usage too little. */
+/** Whether the usage would be above a hard limit after this change of a node. As in ZooKeeper, a
+ * smaller value is refused too if the usage stays above the limit. */
 export function exceedsQuota(tree: ZnodeTree, place: Place, growth: Growth): boolean {
   const quota = quotaOf(tree, place);
   if (quota === null) return false;

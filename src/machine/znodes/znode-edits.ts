@@ -12,16 +12,22 @@ import {
   type ZnodeOp,
   zkError,
 } from '../commands/znode-commands.js';
+import { allows, permission } from './acl.js';
 import { applyOp, type WriteContext } from './znode-ops.js';
-import { isValidPath, parentOf } from './znode-path.js';
+import { fixedPaths, isValidPath, parentOf } from './znode-path.js';
+import type { Znode } from './znode-tree.js';
 
 /** Most ancestors that one edit creates. Each takes as much memory as its path. */
 const newAncestorsMax = 8;
+
+/** Higher numbers in names are times or ids, not those of sequential nodes. */
+const sequenceMax = 1_000_000_000;
 
 const faults: Readonly<Partial<Record<ZkError, readonly [ErrorCode, string]>>> = {
   [zkError.badVersion]: ['CONFLICT', 'exists already, or someone has changed it meanwhile'],
   [zkError.noNode]: ['NOT_FOUND', 'or its parent does not exist'],
   [zkError.noAuth]: ['PERMISSION_DENIED', 'is protected by an ACL'],
+  [zkError.invalidAcl]: ['BAD_REQUEST', 'cannot get the ACL of its parent'],
   [zkError.notEmpty]: ['CONFLICT', 'has children: delete them first'],
   [zkError.noChildrenForEphemerals]: ['BAD_REQUEST', 'would be the child of an ephemeral node'],
   [zkError.quotaExceeded]: ['STATE_FULL', 'would exceed a quota'],
@@ -29,7 +35,8 @@ const faults: Readonly<Partial<Record<ZkError, readonly [ErrorCode, string]>>> =
 
 /** Applies one edit. @returns null, or why it failed. It may have created ancestors then. */
 export function applyEdit(context: WriteContext, edit: ZnodeEdit): ErrorInfo | null {
-  const result = isValidPath(edit.path) ? resultOf(context, edit) : zkError.badArguments;
+  const isAllowed = isValidPath(edit.path) && !fixedPaths.includes(edit.path);
+  const result = isAllowed ? resultOf(context, edit) : zkError.badArguments;
   if (typeof result !== 'number') return null;
   const [code, what] = faults[result] ?? ['BAD_REQUEST', 'has an invalid or a reserved path'];
   return { code, message: `the znode ${JSON.stringify(edit.path.slice(0, 200))} ${what}` };
@@ -37,6 +44,9 @@ export function applyEdit(context: WriteContext, edit: ZnodeEdit): ErrorInfo | n
 
 function resultOf(context: WriteContext, { path, data, expected }: ZnodeEdit) {
   const node = context.tree.find(path);
+  // Otherwise a guess would show when a protected node has changed.
+  const isHidden = node && !allows(node.acl.entries, permission.read, context.session.identities);
+  if (expected && isHidden) return zkError.noAuth;
   if (expected !== null && expected !== (node?.mzxid ?? 0)) return zkError.badVersion;
   if (data !== null && node === undefined) return create(context, path, data, newAncestorsMax);
   const op: ZnodeOp =
@@ -59,5 +69,12 @@ function create(
   if (typeof parent === 'number') return parent;
   const { entries: acl } = parent.acl;
   const mode = createMode.persistent;
-  return applyOp(context, { op: 'create', path, data, acl, mode, ttlMillis: 0 });
+  const node = applyOp(context, { op: 'create', path, data, acl, mode, ttlMillis: 0 });
+  // The copy of a sequential node must not take a name that its parent will give out later.
+  const next = Number(/\d{10}$/.exec(path.slice(-10))?.[0] ?? -1) + 1;
+  if (typeof node !== 'number' && next > 0 && next <= sequenceMax) {
+    const counting = context.tree.own(context.tree.find(above) as Znode);
+    counting.creates = Math.max(counting.creates, next);
+  }
+  return node;
 }

@@ -36,6 +36,9 @@ const waitingMax = 4096;
  * ticks that have no work (docs/adr/0099). */
 const busyTicks = 20;
 
+/** The longest sleep, milliseconds. `LeaseTime` would take a second for a pause of the process. */
+const sleepMillisMax = 500;
+
 /** A request that the core rejected. */
 export type RefusedRequest = Extract<Effect, { type: 'refused' }>;
 
@@ -205,7 +208,8 @@ export class Driver {
   }
 
   #ticksToSleep(): number {
-    return this.#quietTicks < busyTicks ? 1 : this.#core.idleTicks;
+    if (this.#quietTicks < busyTicks) return 1;
+    return Math.min(this.#core.idleTicks, Math.floor(sleepMillisMax / this.#tickMillis) || 1);
   }
 
   /** Sets the timer again. @param sinceMillis the time of the last tick */
@@ -234,7 +238,7 @@ export class Driver {
     const ticks = this.#endSleep(nowMillis - sinceMillis);
     this.#turn();
     if (ticks > 0 && !this.#stopped) this.#guarded(() => this.#events.ticked());
-    // A pause of this process counts as one tick, as on a busy server.
+    // After a pause of this process, the ticks beyond the sleep are not made up for.
     this.#planTick(Math.max(sinceMillis + ticks * this.#tickMillis, nowMillis - this.#tickMillis));
   }
 
