@@ -267,11 +267,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       previous: request.prev_kv,
       credit: Number.MAX_SAFE_INTEGER,
     });
-    if (error?.code === 'NOT_MEMBER' || error?.code === 'STOPPING') return this.#sendAway();
-    if (error !== null) {
-      refuse(`quorate: ${error.message}`);
-      return;
-    }
+    // The request is valid, so only this server cannot serve it now.
+    if (error !== null) return this.#sendAway();
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
     const { fragment, progress_notify, start_revision } = request;
     this.#held.watches += cost;
