@@ -428,7 +428,8 @@ class Delivery implements Job {
     else {
       this.#committing = outcome.catch(() => {
         this.#outcome = null;
-        if (this.#lost !== null) this.lose(this.#lost);
+        // Its time ran out meanwhile. Without a retry, the lease would hold the record for ever.
+        if (this.#lost !== null && this.lose(this.#lost)) void this.#consumer.retry(this, 0);
       });
     }
     return outcome;
