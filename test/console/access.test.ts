@@ -152,7 +152,7 @@ test('a server that has not caught up shows itself, but no data', async () => {
 });
 
 test('the ACL of a znode hides its data and its children', async () => {
-  await using stage = await ConsoleStage.start();
+  await using stage = await ConsoleStage.start({ console: 'write' });
   const zk = await ZkClient.connect(stage.address);
   const acl = [{ perms: 30, scheme: 'world', id: 'anyone' }];
   await zk.call({ op: 'create', path: '/open', data: 'needle' });
@@ -167,6 +167,14 @@ test('the ACL of a znode hides its data and its children', async () => {
   assert.equal([below.rows.length, below.scanned], [2, 2], 'only the children of /zookeeper');
   const exported = await stage.ask('pairs', { space, keys: [], prefix: '/', from: '/closed' });
   assert.is(exported.rows.length, 2, 'the same two');
+  // A wrong guess of the zxid gets the same answer as the right one.
+  const guess = { space, changes: [{ key: '/closed', value: '', expected: 999 }] };
+  assert.is((await stage.json('/console/do/write', guess)).code, 'PERMISSION_DENIED');
+  const large = {
+    space,
+    changes: [{ key: '/open', value: 'x'.repeat(1_000_001), expected: null }],
+  };
+  assert.is((await stage.json('/console/do/write', large)).code, 'TOO_LARGE');
   assert.is(await stage.status('/console/ask/value', { space, key: '/closed', revision: 0 }), 403);
   assert.is(
     await stage.status('/console/ask/folder', { space, prefix: '/closed/', from: '' }),
