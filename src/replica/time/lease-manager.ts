@@ -139,7 +139,7 @@ function isDue(leases: LeaseBook, leaseMillis: number): boolean {
   return leftMillis < 0 || sinceMillis >= Math.max(readingMillisMin, leftMillis / endShare);
 }
 
-/** The most that lease time advances between two ticks, milliseconds. A leader that pauses for
+/** The most that lease time advances between two calls, milliseconds. A leader that pauses for
  * longer loses its leadership, unless it is the only voter. */
 const stepMillisMax = 1000;
 
@@ -166,7 +166,7 @@ export class LeaseTime {
     this.#countedAt = clock.monotonicMillis();
   }
 
-  /** Lease time now, whole milliseconds. Must be called at least once a tick: the time between two
+  /** Lease time now, whole milliseconds. Call it at least twice a second: the time between two
    * calls counts for at most `stepMillisMax`. */
   now(): number {
     const at = this.#clock.monotonicMillis();
