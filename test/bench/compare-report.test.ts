@@ -4,7 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sizeLoads } from './compare-points.js';
+import { goalTable } from './compare-goals.js';
+import { goalLoads, sizeLoads } from './compare-points.js';
 import { costTable, factTable, loadTable, sizeTable } from './compare-report.js';
 import { type CompareRow, noFacts } from './compare-rounds.js';
 import type { System } from './load-client.js';
@@ -150,12 +151,11 @@ test('larger clusters are held against three servers of the same system', () => 
 });
 
 test('a fact that a peer has none of, or nothing of, gives no ratio', () => {
-  const none = noFacts();
   const facts = {
-    quorate: { ...none, joinMillis: [50, 100], killMillis: [40], idleCores: [0.02] },
-    etcd: { ...none, joinMillis: [200], idleCores: [0] },
-    zookeeper: { ...none, joinMillis: [150] },
-    skeleton: none,
+    ...noFacts(),
+    quorate: { join: [50, 100], kill: [40], idle: [2] },
+    etcd: { join: [200], idle: [0] },
+    zookeeper: { join: [150] },
   };
   const contenders = (['quorate', 'etcd', 'zookeeper', 'skeleton'] as const).map(
     (system) => ({ system, name: system }) as Contender,
@@ -172,6 +172,28 @@ test('a fact that a peer has none of, or nothing of, gives no ratio', () => {
     ['–', '1'],
     ['–', '1'],
   ]);
+});
+
+test('a goal is judged by the median of the ratios within the rounds, if all peers were measured', () => {
+  const rowOf = (system: System, point: Point, rates: readonly number[]): CompareRow => {
+    return { system, servers: 3, point, samples: rates.map((rate) => sample(rate, 1)) };
+  };
+  const { eight, hundred } = goalLoads;
+  const found = [
+    rowOf('quorate', eight, [300, 240, 800]),
+    rowOf('etcd', eight, [100, 100, 100]),
+    rowOf('zookeeper', eight, [50, 50, 400]),
+    rowOf('quorate', hundred, [900]),
+    rowOf('etcd', hundred, [100]),
+  ];
+  const [, , ...lines] = goalTable(found, { ...noFacts(), quorate: { idle: [0.5] } }).split('\n');
+  assert.equal(
+    lines.map((line) => line.split(/ *\| */).slice(2, -1)),
+    [
+      ['≥ 2.50', '2.40', '2.00 to 3.00', '3', 'no'],
+      ['≤ 1.00', '0.50', '0.50 to 0.50', '1', 'yes'],
+    ],
+  );
 });
 
 test.run();

@@ -6,7 +6,8 @@
 
 import { counted } from '../demo/teller.js';
 import { otherSizes, sizeLoads } from './compare-points.js';
-import type { CompareRow, Facts } from './compare-rounds.js';
+import { type CompareRow, type Facts, factNames } from './compare-rounds.js';
+import type { System } from './load-client.js';
 import type { Contender } from './peers/cluster.js';
 import { medianOf, type Point, pressureOf, type Sample, spreadOf } from './points.js';
 
@@ -32,7 +33,7 @@ export function loadTable(rows: readonly CompareRow[], contenders: readonly Cont
     return [
       point.name,
       `${servers}`,
-      `${point.clients ?? 1}`,
+      `${point.clients ?? servers}`,
       pressureOf(point),
       ...contenders.map(({ system }) => performanceOf(of(system), point)),
       isPaced ? '–' : ratio(found, rateOf, Math.max),
@@ -74,7 +75,7 @@ export function costTable(rows: readonly CompareRow[], contenders: readonly Cont
     return [
       point.name,
       `${servers}`,
-      `${point.clients ?? 1}`,
+      `${point.clients ?? servers}`,
       pressureOf(point),
       ...contenders.map(({ system }) => costs(of(system))),
       ratio(found, serverMicrosOf, Math.min),
@@ -106,50 +107,30 @@ export function sizeTable(rows: readonly CompareRow[], contenders: readonly Cont
   return markdown([...head, ...growing.map(({ name }) => name)], lines);
 }
 
-const factRows: readonly (readonly [name: string, fact: keyof Facts, unit: string])[] = [
-  ['start of three servers to the first write', 'startMillis', 'ms'],
-  ['join of a fourth', 'joinMillis', 'ms'],
-  ['leader killed (-9) to the next write', 'killMillis', 'ms'],
-  ['leader stopped: longest gap between writes', 'handOverMillis', 'ms'],
-  ['memory of a server, new', 'memoryNew', 'MiB'],
-  ['memory of a server, after 1,000,000 appends', 'memoryAfter', 'MiB'],
-  ['memory of a server with 1,000,000 keys', 'memoryKeys', 'MiB'],
-  ['CPU of all servers without a load', 'idleCores', '% of a core'],
-];
-
-/** Everything beside the loads: best, median and worst of all times it was measured. */
-export function factTable(
-  facts: Readonly<Record<Contender['system'], Facts>>,
-  contenders: readonly Contender[],
-): string {
+/** Everything beside the loads: least, median and most of all times it was measured. */
+export function factTable(facts: Facts, contenders: readonly Contender[]): string {
   const head = [
-    'best / median / worst',
+    'least / median / most',
     'unit',
     ...contenders.map(({ name }) => name),
     'median to the best peer',
     'times each',
   ];
-  const wanted = factRows.filter(([, fact]) =>
-    contenders.some(({ system }) => facts[system][fact].length > 0),
-  );
-  const lines = wanted.map(([name, fact, unit]) => {
-    const scale = fact === 'idleCores' ? 100 : 1;
+  const lines = Object.entries(factNames).flatMap(([fact, [name, unit]]) => {
+    const of = (system: System): readonly number[] =>
+      facts[system][fact as keyof typeof factNames] ?? [];
+    const measured = contenders.map(({ system }) => system).filter((one) => of(one).length > 0);
+    if (measured.length === 0) return [];
     const shown = (values: readonly number[]): string => {
       if (values.length === 0) return '–';
       const three = [Math.min(...values), medianOf(values), Math.max(...values)];
-      return three.map((value) => counted(Math.round(value * scale))).join(' / ');
+      return three.map((one) => (one < 10 ? one.toFixed(1) : counted(Math.round(one)))).join(' / ');
     };
-    const times = contenders.map(({ system }) => facts[system][fact].length);
-    const peers = contenders
-      .filter(({ system }) => isPeer(system) && facts[system][fact].length > 0)
-      .map(({ system }) => medianOf(facts[system][fact]));
-    return [
-      name,
-      unit,
-      ...contenders.map(({ system }) => shown(facts[system][fact])),
-      shareText(medianOf(facts.quorate[fact]), Math.min(...peers)),
-      `${Math.min(...times.filter((count) => count > 0))}`,
-    ];
+    const peers = measured.filter(isPeer).map((system) => medianOf(of(system)));
+    const cells = contenders.map(({ system }) => shown(of(system)));
+    const times = Math.min(...measured.map((system) => of(system).length));
+    const share = shareText(medianOf(of('quorate')), Math.min(...peers));
+    return [[name, unit, ...cells, share, `${times}`]];
   });
   return markdown(head, lines);
 }
@@ -195,7 +176,8 @@ function ratio(
   value: (samples: readonly Sample[]) => number,
   best: (...values: number[]) => number,
 ): string {
-  const own = found.find(({ system }) => system === 'quorate')?.samples ?? [];
+  const ours = found.filter(({ system }) => system.startsWith('quorate'));
+  const own = (ours.find(({ system }) => system === 'quorate') ?? ours[0])?.samples ?? [];
   const peers = found
     .filter(({ system }) => isPeer(system))
     .map(({ samples }) => value(samples))
@@ -214,7 +196,7 @@ function serverMicrosOf(samples: readonly Sample[]): number {
 }
 
 function isPeer(system: string): boolean {
-  return system !== 'quorate' && system !== 'skeleton';
+  return system === 'etcd' || system === 'zookeeper';
 }
 
 /** One figure by another; a dash where one of them is missing or there is nothing to divide by. */

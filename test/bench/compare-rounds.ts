@@ -4,217 +4,170 @@
  * another system. What fails costs its own figures and no others.
  */
 
+import { setTimeout } from 'node:timers/promises';
 import type { Scene } from '../demo/scene.js';
-import { lossesOf } from './compare-plan.js';
 import {
-  joinLoad,
-  keysLoad,
-  loadsOfParts,
-  memoryLoad,
-  memoryOperations,
-  otherSizes,
-  type Part,
-  sizeLoads,
-  warmUps,
-  wordsOf,
-} from './compare-points.js';
+  idleSeconds,
+  lossesOf,
+  type RoundOptions,
+  settleSeconds,
+  trialsOf,
+} from './compare-plan.js';
+import { joinLoad, memoryLoad, million, type Part, wordsOf } from './compare-points.js';
+import { inTurn } from './contenders.js';
+import { type System, systems } from './load-client.js';
 import { nowMicros } from './load-messages.js';
-import { LoadProcess } from './load-process.js';
-import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
-import { type Measuring, measurePoint, type Point, recordBytes, type Sample } from './points.js';
-import { cpuSeconds, residentMiB } from './process-cost.js';
+import { LoadedCluster } from './loaded-cluster.js';
+import type { Contender } from './peers/cluster.js';
+import { type Point, recordBytes, type Sample } from './points.js';
+import { cpuSeconds } from './process-cost.js';
+import { connectBuilt } from './quorate-client.js';
+import { fill, followAll, readAll } from './storage-records.js';
 
-const warmUpSeconds = 3;
-const defaultWarmMillis = 500;
-/** Just founded, a cluster still admits members, and its code is being compiled: not idle yet. */
-const settleMillis = 3000;
-const idleMillis = 2000;
 /** An append of the paced load begins every so often. */
 const everyMillis = 5;
 
 /** One load of one system on so many servers, with what each round found. */
 export interface CompareRow {
-  readonly system: Contender['system'];
+  readonly system: System;
   readonly servers: number;
   readonly point: Point;
   readonly samples: Sample[];
 }
 
-/** Durations and sizes of one system, one value for each time that it was measured. */
-export interface Facts {
-  /** From the start of three servers to the first acknowledged write, milliseconds. */
-  readonly startMillis: number[];
-  readonly joinMillis: number[];
-  /** From `kill -9` of the leader to the acknowledgement of an append begun after it. */
-  readonly killMillis: number[];
-  /** The longest time without an acknowledgement around a clean stop of the leader. */
-  readonly handOverMillis: number[];
-  /** Of one server, mean of all, MiB; new, after a million appends, and with a million keys. */
-  readonly memoryNew: number[];
-  readonly memoryAfter: number[];
-  readonly memoryKeys: number[];
-  /** CPU of all servers together without a load, share of one core. */
-  readonly idleCores: number[];
-}
+/** What is measured beside the loads: its name in tables, and its unit. */
+export const factNames = {
+  start: ['start of three servers to the first write', 'ms'],
+  join: ['join of a fourth', 'ms'],
+  kill: ['leader killed (-9) to the next write', 'ms'],
+  handOver: ['leader stopped: longest gap between writes', 'ms'],
+  memoryNew: ['memory of a server, new', 'MiB'],
+  memoryAppends: ['memory of a server, after 1,000,000 appends', 'MiB'],
+  memoryKeys: ['memory of a server with 1,000,000 keys', 'MiB'],
+  memoryRewritten: ['memory of a server with 1,000,000 keys, each rewritten', 'MiB'],
+  deletion: ['deletion of 1,000,000 keys: longest wait of a read', 'ms'],
+  idle: ['CPU of an idle server', '% of a core'],
+  read: ['read of 1,000,000 records', 'MB/s'],
+  follow: ['follow of 1,000,000 records', 'MB/s'],
+} as const;
 
-/** How much is measured. */
-export interface RoundOptions {
-  readonly parts: readonly Part[];
-  readonly rounds: number;
-  readonly seconds: number;
-  /** Leaders killed, of each system, in all rounds together. */
-  readonly kills: number;
-}
-
-/** A started cluster and the process that loads it. */
-interface Bench {
-  readonly contender: Contender;
-  readonly cluster: Cluster;
-  readonly load: LoadProcess;
-}
+/** The facts of each system, with one value for each time that it was measured. */
+export type Facts = Record<System, Partial<Record<keyof typeof factNames, number[]>>>;
 
 /** Measures in rounds, and keeps what was found. */
 export class CompareRounds {
   readonly rows: CompareRow[] = [];
-  readonly facts: Record<Contender['system'], Facts> = {
-    quorate: noFacts(),
-    etcd: noFacts(),
-    zookeeper: noFacts(),
-    skeleton: noFacts(),
-  };
+  readonly facts = noFacts();
   readonly failures: string[] = [];
   readonly #scene: Scene;
   readonly #options: RoundOptions;
+
+  /** The parts that have a cluster of their own. */
+  readonly #works: { readonly [part in Part]?: (loaded: LoadedCluster) => Promise<void> } = {
+    idle: (loaded) => this.#idle(loaded),
+    memory: (loaded) => this.#memory(loaded),
+    keys: (loaded) => this.#keys(loaded),
+    stream: (loaded) => this.#stream(loaded),
+    joins: (loaded) => this.#join(loaded),
+    failover: (loaded) => this.#failOvers(loaded),
+  };
 
   constructor(scene: Scene, options: RoundOptions) {
     this.#scene = scene;
     this.#options = options;
   }
 
-  /** One round of every part, for each system in turn, the one at `first` first. */
-  async round(contenders: readonly Contender[], first: number): Promise<void> {
-    const { parts } = this.#options;
-    const turned = contenders.map((_, n) => contenders[(n + first) % contenders.length]);
-    const points = loadsOfParts(parts);
-    for (const contender of turned as readonly Contender[]) {
-      if (points.length > 0) await this.#with(contender, 3, (b) => this.#loads(b, points));
-      // Once: the peers take a minute for it each. The skeleton keeps nothing in memory.
-      if (parts.includes('memory') && first === 0 && contender.takes('join')) {
-        await this.#with(contender, 3, (b) => this.#memory(b, memoryLoad, 'memoryAfter'));
-      }
-      if (parts.includes('keys') && first === 0 && contender.takes('fill')) {
-        await this.#with(contender, 3, (b) => this.#memory(b, keysLoad, 'memoryKeys'));
-      }
-      const isWanted = (part: Part, work: 'join' | 'failover'): boolean =>
-        parts.includes(part) && contender.takes(work);
-      if (isWanted('joins', 'join')) await this.#with(contender, 3, (b) => this.#join(b));
-      if (isWanted('failover', 'failover')) {
-        await this.#with(contender, 3, (b) => this.#failOvers(b));
-      }
-    }
-    if (!parts.includes('sizes')) return;
-    for (const size of otherSizes) {
-      for (const contender of turned as readonly Contender[]) {
-        if (contender.takes('join')) {
-          await this.#with(contender, size, (b) => this.#loads(b, sizeLoads));
-        }
-      }
+  /** One round of every part, for each system in turn. */
+  async round(contenders: readonly Contender[], round: number): Promise<void> {
+    const trials = trialsOf(this.#options, inTurn(contenders, round), round);
+    for (const { contender, servers, part, points } of trials) {
+      const failure = await LoadedCluster.run(this.#scene, [contender, servers], (loaded) => {
+        if (servers === 3) this.#note(loaded, 'start', loaded.startMillis);
+        return this.#works[part]?.(loaded) ?? this.#loads(loaded, points);
+      });
+      if (failure !== null) this.failures.push(failure);
     }
   }
 
-  /** Starts a cluster, works with it and ends it. */
-  async #with(contender: Contender, size: number, work: (bench: Bench) => Promise<void>) {
-    const cluster = await contender.cluster(size);
-    const load = new LoadProcess();
-    let isEnded = false;
-    const end = async (): Promise<void> => {
-      if (isEnded) return;
-      isEnded = true;
-      load.end();
-      await cluster.stop();
-    };
-    try {
-      this.#scene.atEnd(end);
-      const begunAt = performance.now();
-      await cluster.start();
-      await firstWrite(contender, cluster);
-      const startMillis = performance.now() - begunAt;
-      if (size === 3) this.facts[contender.system].startMillis.push(startMillis);
-      this.#say(contender, `${size} servers took a write after ${Math.round(startMillis)} ms`);
-      await cluster.level();
-      await work({ contender, cluster, load });
-    } catch (error) {
-      if (this.#scene.isEnding) throw error;
-      const reason = `${contender.name}, ${size} servers: ${(error as Error).message}`;
-      this.failures.push(reason);
-      this.#scene.reporter.fail(reason, '');
-    } finally {
-      await end();
+  async #loads(loaded: LoadedCluster, points: readonly Point[]): Promise<void> {
+    await loaded.warmUp();
+    for (const point of points) {
+      const sample = await loaded.measure(point, this.#options.seconds);
+      this.#row(loaded.contender.system, loaded.pids.length, point).samples.push(sample);
+      const [rate, p50, p99] = [sample.perSecond * point.batchRecords, sample.p50, sample.p99];
+      loaded.say(`${wordsOf(point)}: ${Math.round(rate)}/s, ${p50} / ${p99} µs`);
     }
   }
 
-  async #loads(bench: Bench, points: readonly Point[]): Promise<void> {
-    const { contender, cluster } = bench;
-    const { seconds } = this.#options;
-    const taken = points.filter(({ operation }) => contender.takes(operation));
-    const warming = warmUps.filter(({ operation }) => contender.takes(operation));
-    if (cluster.servers.length === 3) await this.#idle(bench);
-    for (const point of warming) await this.#measure(bench, point, warmUpSeconds);
-    for (const point of taken) {
-      const sample = await this.#measure(bench, point, seconds);
-      this.#row(contender, cluster.servers.length, point).samples.push(sample);
-      const rate = Math.round(sample.perSecond * point.batchRecords);
-      this.#say(contender, `${wordsOf(point)}: ${rate}/s`);
-    }
-  }
-
-  async #memory(bench: Bench, load: Point, fact: 'memoryAfter' | 'memoryKeys'): Promise<void> {
-    const { contender, cluster } = bench;
+  async #memory(loaded: LoadedCluster): Promise<void> {
     let [count, seconds] = [0, 1];
-    while (count < memoryOperations) {
-      const sample = await this.#measure(bench, load, seconds, 0);
+    while (count < million) {
+      const sample = await loaded.measure(memoryLoad, seconds, 0);
       count += sample.operations;
       // Short ones, for a system becomes faster meanwhile.
-      seconds = Math.min(2, Math.max(0.1, (memoryOperations - count) / sample.perSecond));
+      seconds = Math.min(2, Math.max(0.1, (million - count) / sample.perSecond));
     }
-    const found = meanMemory(cluster.servers.map(({ pid }) => pid));
-    this.facts[contender.system][fact].push(...found);
-    this.#say(contender, `${count} × ${load.operation}: ${found.map(Math.round)} MiB each server`);
+    this.#note(loaded, 'memoryAppends', loaded.memory);
   }
 
-  async #idle({ contender, cluster }: Bench): Promise<void> {
-    const facts = this.facts[contender.system];
-    const pids = cluster.servers.map(({ pid }) => pid);
-    facts.memoryNew.push(...meanMemory(pids));
-    await new Promise((resolve) => setTimeout(resolve, settleMillis));
-    const before = cpuSeconds(pids);
-    await new Promise((resolve) => setTimeout(resolve, idleMillis));
-    const after = cpuSeconds(pids);
-    if (before === null || after === null) return;
-    facts.idleCores.push((after - before) / (idleMillis / 1000));
+  async #keys(loaded: LoadedCluster): Promise<void> {
+    await loaded.keys('fill', 0, million);
+    this.#note(loaded, 'memoryKeys', loaded.memory);
+    await loaded.keys('rewrite', 0, million);
+    this.#note(loaded, 'memoryRewritten', loaded.memory);
+    if (!loaded.contender.takes('clear')) return;
+    this.#note(loaded, 'deletion', await loaded.keys('clear', 0, million));
   }
 
-  async #measure(
-    bench: Bench,
-    point: Point,
-    seconds: number,
-    warmMillis = defaultWarmMillis,
-  ): Promise<Sample> {
-    const { contender, cluster, load } = bench;
-    const leader = await cluster.leader();
-    const measuring: Measuring = {
-      system: contender.system,
-      targets: leaderFirst(cluster, leader),
-      pids: cluster.servers.map(({ pid }) => pid),
-      load,
-      seconds,
-      warmMillis,
-    };
-    return measurePoint(point, measuring);
+  async #stream(loaded: LoadedCluster): Promise<void> {
+    const client = await connectBuilt({ targets: await loaded.targets(), timeoutMillis: 60_000 });
+    await fill(client, million);
+    const ways = { read: readAll, follow: followAll };
+    // The first pass of each has its code compiled.
+    for (const [pass, way] of (['read', 'follow', 'read', 'follow'] as const).entries()) {
+      const begunAt = performance.now();
+      await ways[way](client, million);
+      const rate = (million * recordBytes) / 1000 / (performance.now() - begunAt);
+      if (pass >= 2) this.#note(loaded, way, rate);
+    }
+    await client.close();
   }
 
-  #row(contender: Contender, servers: number, point: Point): CompareRow {
-    const { system } = contender;
+  async #idle(loaded: LoadedCluster): Promise<void> {
+    const { pids } = loaded;
+    this.#note(loaded, 'memoryNew', loaded.memory);
+    await setTimeout(1000 * settleSeconds);
+    const before = cpuSeconds(pids) ?? Number.NaN;
+    await setTimeout(1000 * idleSeconds);
+    const seconds = (cpuSeconds(pids) ?? Number.NaN) - before;
+    this.#note(loaded, 'idle', (100 * seconds) / idleSeconds / pids.length);
+  }
+
+  async #join(loaded: LoadedCluster): Promise<void> {
+    await loaded.measure(joinLoad, 1);
+    this.#note(loaded, 'join', await loaded.cluster.grow());
+  }
+
+  async #failOvers(loaded: LoadedCluster): Promise<void> {
+    const [kills, stops] = lossesOf(this.#options);
+    for (let number = 0; number < kills; number++) {
+      this.#note(loaded, 'kill', (await loseLeader(loaded, 'SIGKILL')).resumedMillis);
+    }
+    for (let number = 0; number < stops; number++) {
+      this.#note(loaded, 'handOver', (await loseLeader(loaded, 'SIGTERM')).gapMillis);
+    }
+  }
+
+  /** @param value NaN: it cannot be measured on this machine */
+  #note(loaded: LoadedCluster, fact: keyof typeof factNames, value: number): void {
+    if (Number.isNaN(value)) return;
+    const facts = this.facts[loaded.contender.system];
+    facts[fact] = [...(facts[fact] ?? []), value];
+    const [name, unit] = factNames[fact];
+    if (fact !== 'start') loaded.say(`${name}: ${value.toFixed(1)} ${unit}`);
+  }
+
+  #row(system: System, servers: number, point: Point): CompareRow {
     const known = this.rows.find(
       (row) => row.system === system && row.servers === servers && row.point === point,
     );
@@ -223,46 +176,20 @@ export class CompareRounds {
     this.rows.push(made);
     return made;
   }
-
-  async #join(bench: Bench): Promise<void> {
-    await this.#measure(bench, joinLoad, 1);
-    const millis = await bench.cluster.grow();
-    this.facts[bench.contender.system].joinMillis.push(millis);
-    this.#say(bench.contender, `a fourth server joined in ${Math.round(millis)} ms`);
-  }
-
-  async #failOvers(bench: Bench): Promise<void> {
-    const { contender } = bench;
-    const [kills, stops] = lossesOf(this.#options);
-    const facts = this.facts[contender.system];
-    for (let number = 0; number < kills; number++) {
-      const { resumedMillis } = await loseLeader(bench, 'SIGKILL');
-      facts.killMillis.push(resumedMillis);
-      this.#say(contender, `leader killed: written again after ${Math.round(resumedMillis)} ms`);
-    }
-    for (let number = 0; number < stops; number++) {
-      const { gapMillis } = await loseLeader(bench, 'SIGTERM');
-      facts.handOverMillis.push(gapMillis);
-      this.#say(contender, `leader stopped: no write for ${Math.round(gapMillis)} ms`);
-    }
-  }
-
-  #say(contender: Contender, text: string): void {
-    this.#scene.reporter.say(`${contender.name.padEnd(9)}  ${text}`);
-  }
 }
 
 /** Ends the leader under a light load, waits for the next write, and starts the server again. */
 async function loseLeader(
-  { contender, cluster, load }: Bench,
+  loaded: LoadedCluster,
   signal: 'SIGKILL' | 'SIGTERM',
 ): Promise<{ readonly resumedMillis: number; readonly gapMillis: number }> {
+  const { contender, cluster, load } = loaded;
   const leader = await cluster.leader();
-  const targets = leaderFirst(cluster, leader);
+  const targets = await loaded.targets();
   const { system } = contender;
   await load.report({ type: 'pace', system, targets, everyMillis, recordBytes }, 'paced');
   // The end is to meet every phase of the heartbeats, and a client that has found the leader.
-  await new Promise((resolve) => setTimeout(resolve, 300 + Math.random() * 200));
+  await setTimeout(300 + Math.random() * 200);
   const atMicros = nowMicros();
   const ended = leader.end(signal);
   const resumed = await load.report({ type: 'killed', atMicros }, 'resumed');
@@ -273,44 +200,7 @@ async function loseLeader(
   return { resumedMillis: (resumed.atMicros - atMicros) / 1000, gapMillis: gapMicros / 1000 };
 }
 
-async function firstWrite(contender: Contender, cluster: Cluster): Promise<void> {
-  const connect = await contender.connect();
-  const targets = cluster.servers.map(({ address }) => address);
-  const options = { isTied: false, groupRecordsMax: null, closed: () => {} };
-  let tries = 0;
-  await lookFor(`a first write to ${contender.name}`, async () => {
-    const at = tries++ % targets.length;
-    const turned = [...targets.slice(at), ...targets.slice(0, at)];
-    const client = await connect({ targets: turned, ...options });
-    try {
-      await client.append(new Uint8Array(recordBytes));
-      return true;
-    } finally {
-      await client.close();
-    }
-  });
-}
-
-function leaderFirst(cluster: Cluster, leader: ClusterServer): readonly string[] {
-  const others = cluster.servers.filter((server) => server !== leader);
-  return [leader, ...others].map(({ address }) => address);
-}
-
-function meanMemory(pids: readonly number[]): readonly number[] {
-  const each = residentMiB(pids);
-  return each === null ? [] : [each.reduce((sum, one) => sum + one, 0) / each.length];
-}
-
-/** Of a system that was not measured yet. */
+/** Before anything is measured. */
 export function noFacts(): Facts {
-  return {
-    startMillis: [],
-    joinMillis: [],
-    killMillis: [],
-    handOverMillis: [],
-    memoryNew: [],
-    memoryAfter: [],
-    memoryKeys: [],
-    idleCores: [],
-  };
+  return Object.fromEntries(systems.map((system) => [system, {}])) as Facts;
 }

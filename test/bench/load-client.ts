@@ -3,8 +3,19 @@
  * that takes it (a leader, when it is named first), and many calls on their way.
  */
 
-/** Whom a load speaks to. `skeleton`: the bare limit, see skeleton/server.ts. */
-export type System = 'quorate' | 'etcd' | 'zookeeper' | 'skeleton';
+/** Whom a load speaks to. `quorate-etcd`: Quorate, with the client that etcd gets. `skeleton`: the
+ * bare limit, see skeleton/server.ts. */
+export type System = (typeof systems)[number];
+
+/** All of them. */
+export const systems = [
+  'quorate',
+  'quorate-etcd',
+  'quorate-zookeeper',
+  'etcd',
+  'zookeeper',
+  'skeleton',
+] as const;
 
 /** A client of one system. Calls reject when the system refuses or the connection breaks. */
 export interface LoadClient {
@@ -24,10 +35,19 @@ export interface LoadClient {
 /** Calls for the keys with one prefix. There may be any number of them. */
 export interface FolderCalls {
   put(key: number, value: Uint8Array): Promise<unknown>;
+  /** Puts all in one transaction. @param areNew whether none of them exists; else all do */
+  putAll(keys: readonly number[], value: Uint8Array, areNew: boolean): Promise<unknown>;
+  /** Deletes all keys in one command. */
+  clear?(): Promise<unknown>;
   /** Reads all keys with their values, linearizably. @returns the length of the reply. */
-  list(): Promise<number>;
+  list?(): Promise<number>;
   /** Calls `changed` for each later change of one of the keys. */
-  watch(changed: () => void): Promise<void>;
+  watch?(changed: () => void): Promise<void>;
+}
+
+/** The name of a key with that prefix. */
+export function folderKey(key: number): string {
+  return `/folder/${`${key}`.padStart(8, '0')}`;
 }
 
 /** How clients are made. */

@@ -14,12 +14,16 @@ interface LoadPlace {
 }
 
 /** `list` reads 10,000 keys. `notify` puts a key and waits until 1,000 watchers have the event.
- * `fill` puts a key that did not exist. */
-type FolderOperation = 'list' | 'notify' | 'fill';
+ * `scatter` puts a random one of the keys that were filled in. */
+type FolderOperation = 'list' | 'notify' | 'scatter';
 
-/** Whether this work needs a client with `FolderCalls`. */
-export function needsFolder(work: string): boolean {
-  return work === 'list' || work === 'notify' || work === 'fill';
+/** Work on the keys `from` … `to` − 1 of the folder. `rewrite` puts each once, in no order.
+ * `clear` deletes the whole folder, and meanwhile reads from each server. */
+export interface KeysOrder extends LoadPlace {
+  readonly type: 'keys';
+  readonly work: 'fill' | 'rewrite' | 'clear';
+  readonly from: number;
+  readonly to: number;
 }
 
 /** Work for one point of a table. */
@@ -53,6 +57,7 @@ export interface PaceOrder extends LoadPlace {
 /** To the load process. */
 export type LoadCommand =
   | LoadOrder
+  | KeysOrder
   | PaceOrder
   /** Answered by `resumed`, once an append that began after this moment was acknowledged. */
   | { readonly type: 'killed'; readonly atMicros: number }
@@ -74,6 +79,8 @@ export type LoadNews =
   /** The measured time begins, or ends: whoever counts CPU of servers looks now. */
   | { readonly type: 'begins' }
   | { readonly type: 'ends'; readonly result: LoadResult }
+  /** A `KeysOrder` is done. For `clear`: the longest time that a read waited. */
+  | { readonly type: 'worked'; readonly pauseMicros: number }
   /** The paced load has its first acknowledgement. */
   | { readonly type: 'paced' }
   | { readonly type: 'resumed'; readonly atMicros: number }

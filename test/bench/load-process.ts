@@ -32,7 +32,7 @@ export class LoadProcess {
 
   /** Measures one point; `counting` is called when the measured time begins and when it ends. */
   async measure(order: LoadOrder, counting: () => void): Promise<LoadResult> {
-    const millisMax = order.warmMillis + order.measuredMillis + 30_000;
+    const millisMax = order.warmMillis + order.measuredMillis + 30_000 + 30 * order.clients;
     await this.#expect('begins', millisMax, order);
     counting();
     const { result } = await this.#expect('ends', millisMax);
@@ -42,7 +42,7 @@ export class LoadProcess {
 
   /** Sends a command and waits for the news that answers it. @throws Error when the load fails. */
   report<T extends LoadNews['type']>(command: LoadCommand, answer: T): Promise<NewsOf<T>> {
-    return this.#expect(answer, 30_000, command);
+    return this.#expect(answer, command.type === 'keys' ? 900_000 : 30_000, command);
   }
 
   end(): void {

@@ -13,12 +13,14 @@ import {
   type LoadClient,
   type System,
 } from './load-client.js';
-import type { LoadCommand, LoadNews, LoadOrder } from './load-messages.js';
+import type { KeysOrder, LoadCommand, LoadNews, LoadOrder } from './load-messages.js';
 import { ClosedLoop, OpenLoop, type Operate } from './loops.js';
 import { Pace } from './pace.js';
 
 const connects: Record<System, () => Promise<Connect>> = {
   quorate: async () => (await import('./quorate-client.js')).connectQuorate,
+  'quorate-etcd': () => connects.etcd(),
+  'quorate-zookeeper': () => connects.zookeeper(),
   etcd: async () => (await import('./peers/etcd-client.js')).connectEtcd,
   zookeeper: async () => (await import('./peers/zookeeper-client.js')).connectZooKeeper,
   skeleton: async () => (await import('./skeleton/client.js')).connectSkeleton,
@@ -31,15 +33,22 @@ const mixedEvery = 10;
 const listedKeys = 10_000;
 const watchers = 1000;
 
+/** Clients that connect at the same moment. */
+const connectingMax = 1000;
+
+/** Keys in one transaction of a `KeysOrder`, and transactions on their way. */
+const keysTogether = 100;
+const keyLanes = 12;
+
 /** How many keys `fill` has put in the life of this process. */
 let filledKeys = 0;
 
 /** Watchers that have not got the last event yet, and who waits for them. */
 const awaited = { watchers: 0, done: (): void => {} };
 
-function folderOf({ folder }: LoadClient): FolderCalls {
-  if (folder === undefined) throw new Error('this client has no calls for a prefix');
-  return folder;
+/** A system gets only the work that it takes, so its client has the calls for that. */
+function folderOf({ folder }: LoadClient): Required<FolderCalls> {
+  return folder as Required<FolderCalls>;
 }
 
 function report(news: LoadNews): void {
@@ -78,8 +87,8 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
     case 'get':
     case 'stale-get':
       return () => get(operation === 'get');
-    case 'fill':
-      return () => folderOf(client).put(filledKeys++, value);
+    case 'scatter':
+      return () => folderOf(client).put(Math.floor(Math.random() * filledKeys), value);
     case 'list':
       return async () => {
         const found = await folderOf(client).list();
@@ -100,23 +109,25 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
   }
 }
 
-async function connectAll(order: LoadOrder): Promise<readonly LoadClient[]> {
+async function connectAll(
+  order: Pick<LoadOrder, 'system' | 'targets' | 'clients' | 'isSpread' | 'groupRecordsMax'>,
+): Promise<readonly LoadClient[]> {
   const { system, targets, clients, isSpread, groupRecordsMax } = order;
   const connect = await connects[system]();
   const turned = (by: number): readonly string[] => [
     ...targets.slice(by % targets.length),
     ...targets.slice(0, by % targets.length),
   ];
-  return Promise.all(
-    Array.from({ length: clients }, (_, n) =>
-      connect({
-        targets: isSpread ? turned(n) : targets,
-        isTied: isSpread,
-        groupRecordsMax,
-        closed: () => {},
-      }),
-    ),
-  );
+  const options = { isTied: isSpread, groupRecordsMax, closed: () => {} };
+  const all: LoadClient[] = [];
+  while (all.length < clients) {
+    const length = Math.min(connectingMax, clients - all.length);
+    const next = Array.from({ length }, (_, n) =>
+      connect({ ...options, targets: isSpread ? turned(all.length + n) : targets }),
+    );
+    all.push(...(await Promise.all(next)));
+  }
+  return all;
 }
 
 /** Puts the keys that the load reads, and starts the watches that it waits for. */
@@ -143,6 +154,9 @@ async function prepare(clients: readonly LoadClient[], order: LoadOrder): Promis
     // A server that is behind would report earlier puts.
     await each(clients.length, (client) => client.get(0, true));
     await each(watchers, (client) => folderOf(client).watch(changed));
+  } else {
+    // The first write of a client may open its session.
+    await each(clients.length, (client) => client.append(value));
   }
 }
 
@@ -182,6 +196,54 @@ async function load(order: LoadOrder): Promise<void> {
   await Promise.all(clients.map((client) => client.close()));
 }
 
+async function workOnKeys(order: KeysOrder): Promise<void> {
+  const { work, from, to, targets } = order;
+  const spread = { clients: targets.length, isSpread: true, groupRecordsMax: null };
+  const clients = await connectAll({ ...order, ...spread });
+  const [value] = recordsOf(1, order.recordBytes) as [Uint8Array];
+  // 7919 is a prime, so each key has its turn once, unless their number is a multiple of it.
+  const keyAt = (n: number): number => from + (work === 'fill' ? n : (n * 7919) % (to - from));
+  let done = 0;
+  const lane = async (_: unknown, at: number): Promise<void> => {
+    const folder = folderOf(clients[at % clients.length] as LoadClient);
+    while (done < to - from) {
+      const length = Math.min(keysTogether, to - from - done);
+      await folder.putAll(
+        Array.from({ length }, () => keyAt(done++)),
+        value,
+        work === 'fill',
+      );
+    }
+  };
+  let pauseMicros = 0;
+  if (work === 'clear') pauseMicros = await clear(clients);
+  else await Promise.all(Array.from({ length: keyLanes }, lane));
+  if (work === 'fill') filledKeys = to;
+  await Promise.all(clients.map((client) => client.get(0, true)));
+  await Promise.all(clients.map((client) => client.close()));
+  report({ type: 'worked', pauseMicros });
+}
+
+/** Asks each server every 5 ms, until all have deleted the folder. @returns the longest wait */
+async function clear(clients: readonly LoadClient[]): Promise<number> {
+  const reads = clients.map((client) => () => client.get(0, false));
+  const loop = new OpenLoop(reads, 200 * clients.length);
+  await loop.run(500, null);
+  const histogram = new Histogram();
+  let isOver = false;
+  const cleared = folderOf(clients[0] as LoadClient)
+    .clear()
+    .then(() => Promise.all(clients.map((client) => client.get(0, true))))
+    .finally(() => {
+      isOver = true;
+    });
+  const reading = async (): Promise<void> => {
+    while (!isOver) await loop.run(100, histogram);
+  };
+  await Promise.all([cleared, reading()]);
+  return histogram.max;
+}
+
 function failed(error: unknown): void {
   const reason = error instanceof Error ? error.message : String(error);
   report({ type: 'failed', reason });
@@ -189,8 +251,14 @@ function failed(error: unknown): void {
 
 let pace: Pace | null = null;
 
+/** The last load. The next one begins when its clients are closed. */
+let loading = Promise.resolve();
+
 async function obey(command: LoadCommand): Promise<void> {
-  if (command.type === 'load') return load(command);
+  if (command.type === 'load' || command.type === 'keys') {
+    loading = loading.then(() => (command.type === 'load' ? load(command) : workOnKeys(command)));
+    return loading;
+  }
   if (command.type === 'killed') return pace?.killed(command.atMicros);
   if (command.type === 'stop') return pace?.stop();
   const [record] = recordsOf(1, command.recordBytes) as [Uint8Array];

@@ -18,7 +18,7 @@ export const recordBytes = 256;
 export interface Point {
   readonly name: string;
   readonly operation: LoadOrder['operation'];
-  /** Clients, which share the outstanding operations. @default 1 */
+  /** Clients, which share the outstanding operations. @default 1; if spread, one for each server */
   readonly clients?: number;
   /** Clients ask one server each, in turn. @default false */
   readonly isSpread?: boolean;
@@ -117,8 +117,8 @@ export interface Measuring {
 /** Measures one point once, with fresh clients. */
 export async function measurePoint(point: Point, measuring: Measuring): Promise<Sample> {
   const { system, targets, pids, load, seconds, warmMillis } = measuring;
-  const { operation, clients = 1, isSpread = false, outstanding } = point;
-  const { beginsPerSecond = null } = point;
+  const { operation, isSpread = false, outstanding, beginsPerSecond = null } = point;
+  const { clients = isSpread ? targets.length : 1 } = point;
   const { batchRecords, groupRecordsMax, valueBytes = recordBytes } = point;
   const costs: (number | null)[] = [];
   const result = await load.measure(

@@ -5,7 +5,7 @@
  *
  * Settings, from the environment: OPERATION (append), OUTSTANDING (64), SECONDS (4), GROUP (records
  * that the client may put into one command), FUNCTIONS: how many of the dearest to list (0),
- * CLIENTS (1; more are spread over the servers), API=etcd to use etcd's API.
+ * CLIENTS (1; more are spread over the servers), SYSTEM=quorate-etcd to use etcd's API.
  */
 
 import { mkdirSync, readdirSync } from 'node:fs';
@@ -48,7 +48,7 @@ async function profile(scene: Scene): Promise<void> {
   const moments: number[] = [];
   const order: LoadOrder = {
     type: 'load',
-    system: 'quorate',
+    system: (environment['SYSTEM'] || 'quorate') as LoadOrder['system'],
     targets: servers.running.map(({ address }) => address),
     operation,
     clients,

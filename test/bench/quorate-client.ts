@@ -4,13 +4,7 @@
 
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
-import type { ClientOptions, LoadClient } from './load-client.js';
-import { connectEtcd } from './peers/etcd-client.js';
-import { connectZooKeeper } from './peers/zookeeper-client.js';
-
-/** With `API=etcd` or `API=zookeeper`, Quorate gets the same client as that system. Processes of
- * loads inherit this. */
-export const api = process.env['API'] || 'native';
+import { type ClientOptions, folderKey, type LoadClient } from './load-client.js';
 
 interface Library {
   connect(options: ConnectOptions): Promise<Client>;
@@ -18,13 +12,15 @@ interface Library {
 
 const built = new URL('../../dist/index.js', import.meta.url).href;
 
+/** `connect` of the built library. */
+export async function connectBuilt(options: ConnectOptions): Promise<Client> {
+  return ((await import(built)) as Library).connect(options);
+}
+
 /** Connects to the leader, or to the first target. */
 export async function connectQuorate(options: ClientOptions): Promise<LoadClient> {
-  if (api === 'etcd') return connectEtcd(options);
-  if (api === 'zookeeper') return connectZooKeeper(options);
   const { targets, isTied, groupRecordsMax } = options;
-  const { connect } = (await import(built)) as Library;
-  const client = await connect({
+  const client = await connectBuilt({
     targets: isTied ? targets.slice(0, 1) : targets,
     preferLeader: !isTied,
     timeoutMillis: 15_000,
@@ -37,6 +33,12 @@ export async function connectQuorate(options: ClientOptions): Promise<LoadClient
     get: async (key, isLinearizable) => {
       const consistency = isLinearizable ? 'linearizable' : 'stale';
       return (await client.get(`key ${key}`, { consistency }))?.value.length ?? 0;
+    },
+    folder: {
+      put: (key, value) => client.put(folderKey(key), value),
+      putAll: (keys, value) =>
+        client.txn({ do: keys.map((key) => ({ put: folderKey(key), value })) }),
+      clear: () => client.delete({ prefix: '/folder/' }),
     },
     close: () => client.close(),
   };

@@ -5,9 +5,14 @@
 
 import { readFileSync } from 'node:fs';
 import { type ServerProcess, Servers, statusAt } from '../process/servers.js';
-import { needsFolder } from './load-messages.js';
-import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
-import { api, connectQuorate } from './quorate-client.js';
+import {
+  type Cluster,
+  type ClusterServer,
+  type Contender,
+  lookFor,
+  type Work,
+} from './peers/cluster.js';
+import { connectQuorate } from './quorate-client.js';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;
@@ -97,10 +102,9 @@ export const quorate: Contender = {
   about: () => {
     const file = new URL('../../package.json', import.meta.url);
     const { version } = JSON.parse(readFileSync(file, 'utf8')) as { readonly version: string };
-    const links = api === 'native' ? 'links encrypted' : `the API of ${api} without TLS`;
-    return `Quorate ${version}, its defaults, ${links}, Node ${process.versions.node}`;
+    return `Quorate ${version}, its defaults, links encrypted, Node ${process.versions.node}`;
   },
-  takes: (work) => api === 'etcd' || !needsFolder(work),
+  takes: (work) => work !== 'list' && work !== 'notify',
   connect: async () => connectQuorate,
   cluster: async (servers) => {
     const all = new Servers();
@@ -108,3 +112,18 @@ export const quorate: Contender = {
     return new QuorateCluster(all);
   },
 };
+
+/** Quorate with the client of another system, for the loads that this system takes. */
+export function quorateAs({ system, name, connect, takes }: Contender): Contender {
+  return {
+    ...quorate,
+    system: `quorate-${system as 'etcd' | 'zookeeper'}`,
+    name: `Quorate as ${name}`,
+    about: () => `Quorate as ${name}: the same servers with the client that ${name} gets, no TLS`,
+    takes: (work) => !ofServers.includes(work) && takes(work),
+    connect,
+  };
+}
+
+/** Work whose figures do not depend on the client. */
+const ofServers: readonly Work[] = ['join', 'failover', 'idle', 'fill', 'clear'];

@@ -89,14 +89,16 @@ export async function fill(client: Client, records: number): Promise<void> {
   await Promise.all(Array.from({ length: batchesAtOnce }, lane));
 }
 
-async function readAll(client: Client, records: number): Promise<void> {
+/** Reads so many records, answer by answer. */
+export async function readAll(client: Client, records: number): Promise<void> {
   for (let from = 1; from <= records; ) {
     const { records: page } = await client.read({ from, limit: pageRecords });
     from += page.length;
   }
 }
 
-async function followAll(client: Client, records: number): Promise<void> {
+/** Follows the stream up to this record. */
+export async function followAll(client: Client, records: number): Promise<void> {
   for await (const { seq } of client.follow({ from: 1 })) if (seq === records) return;
 }
 

@@ -10,7 +10,7 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { within } from '../../process/servers.js';
 import type { Connect, System } from '../load-client.js';
-import type { LoadOrder } from '../load-messages.js';
+import type { KeysOrder, LoadOrder } from '../load-messages.js';
 
 const startMillisMax = 60_000;
 /** Between two looks at what another process does: nothing announces it. */
@@ -43,6 +43,15 @@ export interface Cluster {
   stop(): Promise<void>;
 }
 
+/** What a system may be asked to do. `follow`: it has streams. */
+export type Work =
+  | LoadOrder['operation']
+  | KeysOrder['work']
+  | 'join'
+  | 'failover'
+  | 'idle'
+  | 'follow';
+
 /** A system that can be compared. */
 export interface Contender {
   readonly system: System;
@@ -50,7 +59,7 @@ export interface Contender {
   /** Versions and settings, a line; null: it is not installed here. */
   about(): string | null;
   /** Whether it can be measured by this. */
-  takes(work: LoadOrder['operation'] | 'join' | 'failover'): boolean;
+  takes(work: Work): boolean;
   connect(): Promise<Connect>;
   cluster(servers: number): Promise<Cluster>;
 }

@@ -3,12 +3,13 @@
  * the load, so that a call is a copy of bytes and no more.
  */
 
-import { type ClientOptions, keys, type LoadClient } from '../load-client.js';
+import { type ClientOptions, folderKey, keys, type LoadClient } from '../load-client.js';
 import { decodeFields, encodeFields } from './protobuf.js';
 import { UnaryCalls } from './unary-calls.js';
 
 const putPath = '/etcdserverpb.KV/Put';
 const rangePath = '/etcdserverpb.KV/Range';
+const deletePath = '/etcdserverpb.KV/DeleteRange';
 const txnPath = '/etcdserverpb.KV/Txn';
 const watchPath = '/etcdserverpb.Watch/Watch';
 
@@ -34,36 +35,34 @@ export async function connectEtcd({ targets, closed }: ClientOptions): Promise<L
     Buffer.concat([names[key] as Uint8Array, encodeFields([[2, value]])]);
   const put = (key: number, value: Uint8Array): Promise<Buffer> =>
     called(calls, putPath, putOf(key, value));
+  // A transaction without conditions: what it does if they hold are puts.
+  const putAll = (puts: readonly Uint8Array[]): Promise<Buffer> =>
+    called(calls, txnPath, encodeFields(puts.map((one) => [2, encodeFields([[2, one]])])));
   await called(calls, rangePath, serializableRanges[0] as Uint8Array);
   return {
     append: (value) => put(next(), value),
-    // A transaction without conditions: what it does if they hold are puts.
-    appendBatch: (values) => {
-      const puts = values.map((value) => encodeFields([[2, putOf(next(), value)]]));
-      return called(calls, txnPath, encodeFields(puts.map((one) => [2, one])));
-    },
+    appendBatch: (values) => putAll(values.map((value) => putOf(next(), value))),
     put,
     get: async (key, isLinearizable) => {
       const ranges = isLinearizable ? linearizableRanges : serializableRanges;
       return (await called(calls, rangePath, ranges[key] as Uint8Array)).length;
     },
     folder: {
-      put: (key, value) => {
-        const name = `/folder/${`${key}`.padStart(8, '0')}`;
-        return called(
-          calls,
-          putPath,
-          encodeFields([
-            [1, name],
-            [2, value],
-          ]),
-        );
-      },
+      put: (key, value) => called(calls, putPath, folderPut(key, value)),
+      putAll: (all, value) => putAll(all.map((key) => folderPut(key, value))),
+      clear: () => called(calls, deletePath, folder),
       list: async () => (await called(calls, rangePath, folder)).length,
       watch: (changed) => watched(calls, changed),
     },
     close: async () => calls.close(),
   };
+}
+
+function folderPut(key: number, value: Uint8Array): Uint8Array {
+  return encodeFields([
+    [1, folderKey(key)],
+    [2, value],
+  ]);
 }
 
 /** How a server of etcd stands. */

@@ -1,6 +1,7 @@
 /**
  * A cluster of real etcd servers on loopback, with etcd's own defaults: what is set are addresses,
- * folders and names.
+ * folders and names. It also compacts, every five minutes, to as many revisions as Quorate keeps of
+ * 256-byte values. Otherwise it would fill up in a long run.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -43,6 +44,8 @@ class EtcdServer implements ClusterServer {
       'initial-advertise-peer-urls': `http://${place.peer}`,
       'initial-cluster': cluster.list,
       'initial-cluster-state': cluster.isNew ? 'new' : 'existing',
+      'auto-compaction-mode': 'revision',
+      'auto-compaction-retention': 175_000,
     };
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     fs.mkdirSync(folder, { recursive: true });
@@ -146,12 +149,12 @@ export const etcd: Contender = {
     try {
       const said = execFileSync(etcdProgram('etcd'), ['--version'], { encoding: 'utf8' });
       const version = /etcd Version: (\S+)/.exec(said)?.[1] ?? 'unknown';
-      return `etcd ${version}, its defaults, no TLS`;
+      return `etcd ${version}, its defaults and automatic compaction, no TLS`;
     } catch {
       return null; // Not installed.
     }
   },
-  takes: () => true,
+  takes: (work) => work !== 'follow',
   connect: async () => connectEtcd,
   cluster: async (servers) => {
     const places: Place[] = [];

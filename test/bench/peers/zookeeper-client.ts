@@ -4,7 +4,7 @@
  * is always the one answered next.
  */
 
-import { type ClientOptions, keys, type LoadClient } from '../load-client.js';
+import { type ClientOptions, folderKey, keys, type LoadClient } from '../load-client.js';
 import { dial, TurnSocket } from './turn-socket.js';
 
 const operation = {
@@ -72,20 +72,24 @@ export class ZooKeeperSession {
 
   /** Makes a node; one that is there is well. */
   create(path: Uint8Array): Promise<number> {
-    const rights = [number(1), number(allRights), text('world'), text('anyone')];
-    return this.#call(operation.create, [path, number(0), ...rights, number(0)]);
+    return this.#call(operation.create, createParts(path, new Uint8Array(0)));
   }
 
   set(path: Uint8Array, value: Uint8Array): Promise<number> {
     return this.#call(operation.setData, setParts(path, value));
   }
 
-  /** Sets all or none. @param paths one for each value. */
-  setAll(paths: readonly Uint8Array[], values: readonly Uint8Array[]): Promise<number> {
+  /** Sets or creates all or none. @param paths one for each value. */
+  setAll(
+    paths: readonly Uint8Array[],
+    values: readonly Uint8Array[],
+    areNew = false,
+  ): Promise<number> {
     // Before each part its kind, whether the list has ended, and space for an error.
-    const [part, end] = [number(operation.setData), number(-1)];
+    const [part, end] = [number(areNew ? operation.create : operation.setData), number(-1)];
+    const partsOf = areNew ? createParts : setParts;
     const parts = values.flatMap((value, at) => {
-      return [part, Uint8Array.of(0), end, ...setParts(paths[at] as Uint8Array, value)];
+      return [part, Uint8Array.of(0), end, ...partsOf(paths[at] as Uint8Array, value)];
     });
     return this.#call(operation.multi, [...parts, end, Uint8Array.of(1), end]);
   }
@@ -186,10 +190,20 @@ export class ZooKeeperSession {
 
 const paths = Array.from({ length: keys }, (_, n) => text(`/key${n}`));
 
-/** Connects to the first target. Nodes are made once, before the load. */
+/** The nodes are made once for each cluster, by its first client. The key is an address. */
+const made = new Map<string, Promise<unknown>>();
+
+/** Connects to the first target. */
 export async function connectZooKeeper({ targets, closed }: ClientOptions): Promise<LoadClient> {
   const session = await ZooKeeperSession.connect(targets[0] as string, closed);
-  await Promise.all(paths.map((path) => session.create(path)));
+  const cluster = targets.toSorted()[0] as string;
+  if (!made.has(cluster)) {
+    const making = Promise.all([text('/folder'), ...paths].map((path) => session.create(path)));
+    made.set(cluster, making);
+    making.catch(() => made.delete(cluster));
+  }
+  await made.get(cluster);
+  await session.sync(paths[0] as Uint8Array);
   const path = (key: number): Uint8Array => paths[key] as Uint8Array;
   let last = 0;
   const next = (): Uint8Array => {
@@ -205,8 +219,25 @@ export async function connectZooKeeper({ targets, closed }: ClientOptions): Prom
       if (isLinearizable) session.sync(path(key)).catch(() => {});
       return session.get(path(key));
     },
+    folder: {
+      put: (key, value) => session.set(text(folderKey(key)), value),
+      putAll: (all, value, areNew) => {
+        const names = all.map((key) => text(folderKey(key)));
+        return session.setAll(
+          names,
+          names.map(() => value),
+          areNew,
+        );
+      },
+    },
     close: async () => session.close(),
   };
+}
+
+const everyone = [number(1), number(allRights), text('world'), text('anyone')];
+
+function createParts(path: Uint8Array, value: Uint8Array): readonly Uint8Array[] {
+  return [path, number(value.length), value, ...everyone, number(0)];
 }
 
 function setParts(path: Uint8Array, value: Uint8Array): readonly Uint8Array[] {

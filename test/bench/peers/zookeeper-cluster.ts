@@ -9,7 +9,6 @@ import * as fs from 'node:fs';
 import { createConnection } from 'node:net';
 import * as path from 'node:path';
 import { freePort } from '../../process/free-port.js';
-import { needsFolder } from '../load-messages.js';
 import {
   type Cluster,
   type ClusterServer,
@@ -179,7 +178,7 @@ export const zookeeper: Contender = {
       return null; // One of the two is not installed.
     }
   },
-  takes: (work) => !needsFolder(work),
+  takes: (work) => !['list', 'notify', 'clear', 'follow'].includes(work),
   connect: async () => connectZooKeeper,
   cluster: async (servers) => {
     const places: Place[] = [];

@@ -1,0 +1,54 @@
+/**
+ * The systems that are compared, and what each comparison says first.
+ */
+
+import type { Reporter } from '../demo/teller.js';
+import { describeMachine, machineLines } from './machine.js';
+import type { Contender } from './peers/cluster.js';
+import { etcd } from './peers/etcd-cluster.js';
+import { zookeeper } from './peers/zookeeper-cluster.js';
+import { quorate, quorateAs } from './quorate-cluster.js';
+import type { Settings } from './settings.js';
+import { skeleton } from './skeleton/cluster.js';
+
+/** Quorate and its two peers. */
+export const products: readonly Contender[] = [quorate, etcd, zookeeper];
+
+/** Also Quorate with the clients of its peers, and the limit of the machine. */
+export const everyContender: readonly Contender[] = [
+  ...products,
+  quorateAs(etcd),
+  quorateAs(zookeeper),
+  skeleton,
+];
+
+/** Those that the setting SYSTEMS names; all if it is not given. */
+export function chosenOf(all: readonly Contender[], settings: Settings): readonly Contender[] {
+  const names = settings.some(
+    'SYSTEMS',
+    all.map(({ system }) => system),
+  );
+  return all.filter(({ system }) => names.includes(system));
+}
+
+/** Those that are installed here. */
+export function installedOf(chosen: readonly Contender[]): readonly Contender[] {
+  return chosen.filter(({ about }) => about() !== null);
+}
+
+/** Describes the machine and the systems. @returns these lines @throws Error if none is installed */
+export function introduce(chosen: readonly Contender[], reporter: Reporter): readonly string[] {
+  const lines = machineLines(describeMachine()).concat(
+    chosen.map(({ name, about }) => {
+      return about() ?? `${name} is not installed here: left out ('make bench-deps' installs it)`;
+    }),
+  );
+  for (const line of lines) reporter.say(line);
+  if (installedOf(chosen).length === 0) throw new Error('nothing to measure');
+  return lines;
+}
+
+/** The order of a round: each round begins with another system. */
+export function inTurn(contenders: readonly Contender[], round: number): readonly Contender[] {
+  return contenders.map((_, n) => contenders[(n + round) % contenders.length] as Contender);
+}

@@ -1,0 +1,139 @@
+/**
+ * A started cluster of one system, and the process that loads it. Both end together, also when
+ * their work fails or the run is interrupted.
+ */
+
+import type { Scene } from '../demo/scene.js';
+import { warmUps } from './compare-points.js';
+import type { KeysOrder } from './load-messages.js';
+import { LoadProcess } from './load-process.js';
+import { type Cluster, type Contender, lookFor } from './peers/cluster.js';
+import { measurePoint, type Point, recordBytes, type Sample } from './points.js';
+import { residentMiB } from './process-cost.js';
+
+const warmUpSeconds = 3;
+
+export class LoadedCluster {
+  readonly contender: Contender;
+  readonly cluster: Cluster;
+  readonly load = new LoadProcess();
+  /** From the start of the servers to the first acknowledged write. */
+  startMillis = 0;
+  readonly #scene: Scene;
+  #isEnded = false;
+
+  private constructor(scene: Scene, contender: Contender, cluster: Cluster) {
+    this.#scene = scene;
+    this.contender = contender;
+    this.cluster = cluster;
+  }
+
+  /** Starts a cluster, works with it and ends it. @returns why that failed, or null */
+  static async run(
+    scene: Scene,
+    [contender, size]: readonly [Contender, number],
+    work: (loaded: LoadedCluster) => Promise<void>,
+  ): Promise<string | null> {
+    const loaded = new LoadedCluster(scene, contender, await contender.cluster(size));
+    try {
+      scene.atEnd(() => loaded.#end());
+      await loaded.#start();
+      await work(loaded);
+      return null;
+    } catch (error) {
+      if (scene.isEnding) throw error;
+      const reason = `${contender.name}, ${size} servers: ${(error as Error).message}`;
+      scene.reporter.fail(reason, '');
+      return reason;
+    } finally {
+      await loaded.#end();
+    }
+  }
+
+  get pids(): readonly number[] {
+    return this.cluster.servers.map(({ pid }) => pid);
+  }
+
+  /** The mean memory of a server, MiB; NaN where that is not known. */
+  get memory(): number {
+    const each = residentMiB(this.pids) ?? [];
+    return each.reduce((sum, one) => sum + one, 0) / each.length;
+  }
+
+  say(text: string): void {
+    this.#scene.reporter.say(`${this.contender.name.padEnd(20)}  ${text}`);
+  }
+
+  /** The addresses of the servers, the leader first. */
+  async targets(): Promise<readonly string[]> {
+    const leader = await this.cluster.leader();
+    const others = this.cluster.servers.filter((server) => server !== leader);
+    // The followers of the skeleton take no clients.
+    const taking = this.contender.system === 'skeleton' ? [] : others;
+    return [leader, ...taking].map(({ address }) => address);
+  }
+
+  /** Has the code of all servers and clients compiled. */
+  async warmUp(): Promise<void> {
+    for (const point of warmUps) {
+      if (this.contender.takes(point.operation)) await this.measure(point, warmUpSeconds);
+    }
+  }
+
+  async measure(point: Point, seconds: number, warmMillis = 500): Promise<Sample> {
+    const { contender, load, pids } = this;
+    const targets = await this.targets();
+    return measurePoint(point, {
+      system: contender.system,
+      targets,
+      pids,
+      load,
+      seconds,
+      warmMillis,
+    });
+  }
+
+  /** Works on many keys. @returns for `clear`, the longest wait of a read, milliseconds */
+  async keys(work: KeysOrder['work'], from: number, to: number): Promise<number> {
+    const place = { system: this.contender.system, targets: await this.targets(), recordBytes };
+    const order = { type: 'keys', work, from, to, ...place } as const;
+    return (await this.load.report(order, 'worked')).pauseMicros / 1000;
+  }
+
+  async #start(): Promise<void> {
+    const { contender, cluster } = this;
+    const begunAt = performance.now();
+    await cluster.start();
+    await firstWrite(contender, cluster);
+    this.startMillis = performance.now() - begunAt;
+    this.say(
+      `${cluster.servers.length} servers took a write after ${Math.round(this.startMillis)} ms`,
+    );
+    await cluster.level();
+  }
+
+  async #end(): Promise<void> {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.load.end();
+    await this.cluster.stop();
+  }
+}
+
+async function firstWrite(contender: Contender, cluster: Cluster): Promise<void> {
+  const connect = await contender.connect();
+  const targets = cluster.servers.map(({ address }) => address);
+  const options = { isTied: false, groupRecordsMax: null, closed: () => {} };
+  let tries = 0;
+  await lookFor(`a first write to ${contender.name}`, async () => {
+    const at = tries++ % targets.length;
+    const turned = [...targets.slice(at), ...targets.slice(0, at)];
+    const client = await connect({ targets: turned, ...options });
+    try {
+      await client.append(new Uint8Array(recordBytes));
+      return true;
+    } finally {
+      await client.close();
+    }
+  });
+}
