@@ -81,12 +81,19 @@ export class Deadlines<Row extends Deadline<AnyId>> {
       this.set({ ...row, endMillis: leaseMillis + row.ttlMillis });
     }
     for (let ended = 0; ended < endedAtOnceMax; ended++) {
-      const first = this.#ends.minKey();
-      // Time checkpoints are whole milliseconds, so a row is still valid at the last one of its
-      // duration.
-      if (first === undefined || (first.endMillis as number) >= leaseMillis) return;
+      const first = this.firstEnded(leaseMillis);
+      if (first === null) return;
       yield first;
     }
+  }
+
+  /** The first row that a time checkpoint would end; null: none. */
+  firstEnded(leaseMillis: number): Row | null {
+    const first = this.#ends.minKey();
+    // Time checkpoints are whole milliseconds, so a row is still valid at the last one of its
+    // duration.
+    if (first === undefined || (first.endMillis as number) >= leaseMillis) return null;
+    return first;
   }
 
   /** The rows by ascending id. Later changes do not affect them. */

@@ -183,6 +183,13 @@ export class Machine {
     return reply;
   }
 
+  /** Steps that do most of the work of a long command in advance; null: it is short. Readers see
+   * nothing of them. The caller may skip them, or must run all and then apply this command. */
+  prepare(command: Command): Iterator<void> | null {
+    const part: StatePart = this.#parts[kindOf.command[command.op]];
+    return part.prepare?.(command as never) ?? null;
+  }
+
   /** Applies a configuration entry. @throws AssertionError as `apply` does. */
   applyConfiguration(meta: ApplyMeta, configuration: Configuration): void {
     this.#advance(meta);

@@ -31,6 +31,9 @@ export interface FrozenPart {
 export interface StatePart<C extends Command = never, Row extends StateRow = never> {
   /** Applies one of its commands. An error changes nothing. */
   apply(meta: ApplyMeta, command: C): Reply;
+  /** Steps that shorten the next call of `apply`, and change nothing that anyone can see; null: it
+   * is short anyway. @default null */
+  prepare?(command: C): Iterator<void> | null;
   /** Returns the present state. The call itself is cheap. */
   freeze(): FrozenPart;
   /**

@@ -66,6 +66,10 @@ class Stage {
     this.leaseOf.set(key, version);
   }
 
+  readonly prepareDeletion = (): Iterator<void> => [].values();
+  readonly deletePrepared = (): null => null;
+  readonly commit = (): number => this.revision;
+
   deleteKeys(keys: Iterable<ByteText>): number {
     const gone = [...keys].toSorted();
     for (const key of gone) {

@@ -117,6 +117,24 @@ test('trap 46: a server ends before it applies a version that it does not know',
   assert.equal(stage.fatals, [`log entry 7 cannot be applied (${word}): install a newer version`]);
 });
 
+test('a long command is prepared over several turns, and later entries wait for it', () => {
+  const stage = new Stage([record(4), record(5), record(6)]);
+  const { machine, clock } = stage;
+  const seen: string[] = [];
+  function* steps(): Generator<void> {
+    for (let step = 0; step < 4; step++, yield) {
+      seen.push(`step at ${machine.appliedIndex}`);
+      clock.pass(5);
+    }
+  }
+  machine.prepare = () => (machine.appliedIndex === 4 ? steps() : null);
+  stage.applier.applyUpTo(6);
+  assert.equal([seen.length, stage.slices], [2, [4]]);
+  clock.settle();
+  assert.equal(seen, Array(4).fill('step at 4'));
+  assert.equal(stage.applied, [4, 5, 6]);
+});
+
 test('the commit index never falls', () => {
   const stage = new Stage([record(4), record(5)]);
   stage.commit(5);

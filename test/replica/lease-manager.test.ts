@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
+import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { Leases } from '../../src/machine/leases/leases.js';
 import type { CommandOutcome } from '../../src/replica/api.js';
 import { LeaseManager } from '../../src/replica/time/lease-manager.js';
@@ -16,7 +17,7 @@ import { decodeCommand } from '../../src/wire/log/command-codec.js';
 import { entry } from '../raft/lone-core.js';
 import { HandClock } from './hand-clock.js';
 
-const noKeys = { revision: 1, deleteKeys: () => 0 };
+const noKeys = new KeyValues({ exists: () => false, attach: () => {}, detach: () => {} });
 
 type LogEntry = { readonly term: number; readonly command: LeaseCommand | null };
 

@@ -28,7 +28,10 @@ interface UsedKey extends Deadline<string> {
 
 /** The part of the machine that executes writes. */
 interface IdempotencyParts {
-  readonly keys: { write(meta: ApplyMeta, op: WriteOp): Reply };
+  readonly keys: {
+    write(meta: ApplyMeta, op: WriteOp): Reply;
+    prepare(op: WriteOp): Iterator<void> | null;
+  };
 }
 
 /** The idempotency keys of a machine. */
@@ -56,6 +59,10 @@ export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> 
     this.deadlines.set(used);
     this.#bytes += bytesOf(used);
     return reply;
+  }
+
+  prepare({ write }: WriteOnce): Iterator<void> | null {
+    return this.#parts.keys.prepare(write);
   }
 
   get weight(): Weight {

@@ -113,6 +113,18 @@ export class KeyHistory {
     this.#end += 1;
   }
 
+  /** Returns a history with the same changes. Changes of one do not affect the other. */
+  copy(): KeyHistory {
+    const copy = new KeyHistory();
+    for (const full of this.#chunks.slice(0, -1)) copy.#chunks.push(full);
+    for (const { now, before, costs } of this.#chunks.slice(-1)) {
+      copy.#chunks.push({ now: now.slice(), before: before.slice(), costs: costs.slice() });
+    }
+    [copy.#start, copy.#end, copy.#cost] = [this.#start, this.#end, this.#cost];
+    [copy.#droppedCost, copy.#forgottenCost] = [this.#droppedCost, this.#forgottenCost];
+    return copy;
+  }
+
   /** Returns a cheap view of the changes. A `frozen` one stays valid after later changes. */
   view(frozen = false): HistoryView {
     return new HistoryView(frozen ? this.#chunks.slice() : this.#chunks, this.#start, this.#end);

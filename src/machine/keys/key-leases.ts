@@ -32,4 +32,13 @@ export interface KeyDeletion {
    * @returns the number of deleted keys.
    */
   deleteKeys(keys: Iterable<ByteText>): number;
+  /** Does the work of a large deletion in steps. No command may be applied before the last one. */
+  prepareDeletion(deleted: LeaseId): Iterator<void>;
+  /**
+   * Deletes the keys if exactly that was prepared. The keys of a lease are not detached from it.
+   * `commit` must follow.
+   * @returns their number; null: nothing was done.
+   */
+  deletePrepared(deleted: LeaseId): number | null;
+  commit(): number;
 }

@@ -24,6 +24,7 @@ import {
   type KeyOp,
   type KeyRange,
   type KeyResult,
+  leavesOf,
   type PutOp,
   type RangeOp,
   sequentialKey,
@@ -39,7 +40,8 @@ import { SpanSet, spanOf } from './key-span.js';
 import { keyOpFault } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
 import { answerBytesOf, type KeyVersion, keyValueOf, keyValuesOf } from './key-version.js';
-import { workFault } from './key-work.js';
+import { keysIn, workFault } from './key-work.js';
+import { keysPerStep } from './prepared-deletion.js';
 import { storedValue } from './value-blocks.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
@@ -132,6 +134,16 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     return this.write(meta, command);
   }
 
+  prepare(command: KeyCommand | WriteOp): Iterator<void> | null {
+    if (command.op !== 'deleteRange' && command.op !== 'txn') return null;
+    const isLarge = (op: KeyOp | Step): op is DeleteRangeOp =>
+      op.op === 'deleteRange' && !op.prevKv && keysIn(this.#keys, op) > keysPerStep;
+    if (!leavesOf(command).some(isLarge) || this.#formFault(command) !== null) return null;
+    // An earlier write of the same command would drop what was prepared.
+    const first = firstWriteOf(this.#choose(command));
+    return first !== null && isLarge(first) ? this.#keys.prepareDeletion(spanOf(first)) : null;
+  }
+
   /** Applies a write, in one revision. */
   write(meta: ApplyMeta, op: WriteOp): Reply {
     const { index, term } = meta;
@@ -159,10 +171,8 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   /** Executes an operation. If it writes, the caller must call `commit` afterwards. */
   evaluate(asked: KeyOp, meta: ApplyMeta = noEntry): KeyResult | ErrorInfo {
     const op = numbered(asked, this.#keys.revision + 1);
-    const malformed = keyOpFault(op);
+    const malformed = this.#formFault(op);
     if (malformed !== null) return malformed;
-    const tooMuch = op.op === 'txn' ? workFault(this.#keys, op) : null;
-    if (tooMuch !== null) return tooMuch;
     const step = this.#choose(op);
     this.#answerBytesLeft = keyAnswerBytesMax;
     this.#meta = meta;
@@ -225,6 +235,11 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   // ---- check them ----
+
+  /** Why an operation is refused before its branches are chosen, or null. */
+  #formFault(op: KeyOp): ErrorInfo | null {
+    return keyOpFault(op) ?? (op.op === 'txn' ? workFault(this.#keys, op) : null);
+  }
 
   #faultOf(step: Step): ErrorInfo | null {
     switch (step.op) {
@@ -373,6 +388,8 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   #deleteRange(op: DeleteRangeOp): KeyResult {
+    const count = op.prevKv ? null : this.#keys.deletePrepared(spanOf(op));
+    if (count !== null) return { kind: 'deleted', count, prevKvs: [] };
     const gone: KeyVersion[] = [];
     this.#eachLive(op, (version) => gone.push(version) > 0);
     for (const { key } of gone) this.#keys.delete(key);
@@ -403,6 +420,12 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     this.#keys.tree.ascend(from, look, counterMax);
     return isWanted;
   }
+}
+
+/** The first step that may change keys; null: there is none. */
+function firstWriteOf(step: Step): Step | null {
+  if (step.op === 'branch') return step.steps.map(firstWriteOf).find(Boolean) ?? null;
+  return step.op === 'put' || step.op === 'add' || step.op === 'deleteRange' ? step : null;
 }
 
 /** Replaces the keys of sequential puts with those that they create at a revision. All checks then

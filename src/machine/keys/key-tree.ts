@@ -104,6 +104,15 @@ export class KeyTree<Entry extends TreeEntry = KeyVersion> extends TreeView<Entr
     return new TreeView(this.root);
   }
 
+  /** Returns a tree with the same entries. Changes of one do not affect the other. */
+  copy(): KeyTree<Entry> {
+    const copy = new KeyTree<Entry>();
+    copy.root = this.root;
+    this.#epoch += 1;
+    copy.#epoch = this.#epoch;
+    return copy;
+  }
+
   /** Adds a version, or replaces the key's previous one. */
   set(version: Entry): void {
     const left = this.#own(this.root);

@@ -19,7 +19,8 @@ import { type ChangeBook, type HistoryView, KeyHistory } from './key-history.js'
 import type { KeyDeletion, LeaseAttachments } from './key-leases.js';
 import type { FrozenKeys } from './key-rows.js';
 import { KeyTree, type TreeView } from './key-tree.js';
-import { KeyVersion, type VersionNumbers } from './key-version.js';
+import { deletionOf, KeyVersion, type VersionNumbers } from './key-version.js';
+import { type Deleted, PreparedDeletion } from './prepared-deletion.js';
 import { ValueBlocks } from './value-blocks.js';
 
 /** Most old changes that one command removes: takes microseconds, but far more than it adds. */
@@ -37,8 +38,10 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   beforeChange: ((key: ByteText) => void) | null = null;
   readonly #leases: LeaseAttachments;
   readonly #limit: HistoryLimit;
-  readonly #tree = new KeyTree();
-  readonly #history = new KeyHistory();
+  #tree = new KeyTree();
+  #history = new KeyHistory();
+  /** Any change of the tree or the history drops it. */
+  #prepared: PreparedDeletion | null = null;
   readonly #values = new ValueBlocks();
   #revision = 1;
   #compactedRevision = 0;
@@ -112,10 +115,33 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   delete(key: ByteText): KeyVersion | null {
     const old = this.get(key);
     if (old === null) return null;
-    const now = new KeyVersion(old.key, deletionAt(this.#revision + 1, this.#changes), old);
+    const now = deletionOf(old, this.#revision + 1, this.#changes);
     this.#attach(now, old);
     this.#write(now, old);
     return old;
+  }
+
+  *prepareDeletion(deleted: Deleted): Generator<void> {
+    const prepared = new PreparedDeletion(deleted, this.#tree, this.#history);
+    yield* prepared.steps(this.#revision + 1);
+    this.#prepared = prepared;
+  }
+
+  deletePrepared(deleted: Deleted): number | null {
+    const prepared = this.#prepared;
+    if (prepared === null || !prepared.isOf(deleted)) return null;
+    const changes = prepared.history.view();
+    for (let left = prepared.count; left > 0 && this.beforeChange !== null; left--) {
+      this.beforeChange(changes.at(changes.length - left).now.key);
+    }
+    for (const old of prepared.leased) this.#leases.detach(old.lease, old);
+    this.#prepared = null;
+    this.#tree = prepared.tree;
+    this.#history = prepared.history;
+    this.#changes = prepared.count;
+    this.#liveKeyBytes -= prepared.keyBytes;
+    this.#liveValueBytes -= prepared.valueBytes;
+    return prepared.count;
   }
 
   /** Ends a command. @returns the current revision. */
@@ -146,6 +172,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     assert(revision > this.#compactedRevision, 'compactions go forward');
     assert(revision <= this.#revision, 'what has not been cannot be forgotten');
     this.#compactedRevision = revision;
+    this.#prepared = null;
     this.#history.forget(revision);
     this.#sweep();
   }
@@ -173,7 +200,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
   }
 
   /** Begins to read the present versions in more than one turn.
-   * @returns a function that ends it. Until then no memory of values is reused. */
+   * @returns a function that ends it. Until then the memory of their values is not reused. */
   read(): () => void {
     return this.#values.read();
   }
@@ -323,6 +350,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
 
   #write(now: KeyVersion, old: KeyVersion | null): void {
     this.beforeChange?.(now.key);
+    this.#prepared = null;
     this.#changes += 1;
     this.#tree.set(now);
     this.#count(now, old);
@@ -376,10 +404,6 @@ export function gapFault(
 ): ErrorInfo | null {
   if (gap === null || revision <= gap.after || revision >= gap.before) return null;
   return compactedAway(revision, Math.max(gap.before, compactedRevision));
-}
-
-function deletionAt(modRevision: number, subRevision: number): VersionNumbers {
-  return { createRevision: 0, modRevision, version: 0, lease: 0, subRevision };
 }
 
 /** Returns why a version cannot be the first one of its key; null: it can. */

@@ -59,6 +59,12 @@ export class KeyVersion implements ValueOwner, VersionNumbers {
   }
 }
 
+/** Returns the version that deletes a live one. */
+export function deletionOf(old: KeyVersion, modRevision: number, subRevision: number): KeyVersion {
+  const numbers = { createRevision: 0, modRevision, version: 0, lease: 0, subRevision };
+  return new KeyVersion(old.key, numbers, old);
+}
+
 /**
  * Returns the version of a key at a revision; null: the key did not exist.
  * @param changes how many changes of the next revision count too

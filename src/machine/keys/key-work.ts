@@ -46,7 +46,8 @@ function scansAll(op: RangeOp): boolean {
   return op.sortBy !== 'key' || op.revision !== 0 || isFiltered;
 }
 
-function keysIn({ tree }: KeyValues, range: KeyRange): number {
+/** The number of live keys in a range; 0 for a single key. */
+export function keysIn({ tree }: KeyValues, range: KeyRange): number {
   if (range.end === null) return 0;
   const { from, end } = spanOf(range);
   return tree.count(from, end);

@@ -114,6 +114,14 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     }
   }
 
+  prepare(command: LeaseCommand): Iterator<void> | null {
+    let id = command.op === 'revokeLease' ? command.lease : 0;
+    if (command.op === 'expireLeases') id = this.#table.firstEnded(command.leaseMillis)?.id ?? 0;
+    // To find them, all keys of the store are read.
+    const isLarge = (this.#keys.get(id)?.size ?? 0) > keysAtOnceMax;
+    return isLarge ? this.#parts.store.prepareDeletion(id) : null;
+  }
+
   get weight(): Weight {
     const heap = this.size * leaseCost;
     return { heap, total: heap };
@@ -172,9 +180,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   revoke(id: LeaseId): number | null {
     if (!this.exists(id)) return null;
     this.#table.delete(id);
-    const keys = this.#keys.get(id);
-    // The store detaches each key while it deletes it.
-    const count = keys === undefined ? 0 : this.#parts.store.deleteKeys([...namesOf(keys)]);
+    const count = this.#deleteKeys(id);
     assert(!this.#keys.has(id), 'the keys of a lease end with it');
     this.#parts.groups.release(id);
     this.#parts.znodes.release(id);
@@ -281,6 +287,18 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   restored(): void {}
+
+  #deleteKeys(id: LeaseId): number {
+    const { store } = this.#parts;
+    const keys = this.#keys.get(id);
+    if (keys === undefined) return 0;
+    // The store detaches each key while it deletes it.
+    if (store.deletePrepared(id) === null) return store.deleteKeys([...namesOf(keys)]);
+    store.commit();
+    this.#keys.delete(id);
+    this.#sortedKeys.delete(id);
+    return keys.size;
+  }
 
   #doGrant(meta: ApplyMeta, { lease: id, ttlMillis: asked }: GrantLease): Reply {
     const { index, term } = meta;

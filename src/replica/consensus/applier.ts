@@ -1,7 +1,7 @@
 /**
  * Applies committed entries to the machine, in order, each once. It works in slices and lets the
- * event loop run between them, so that a long log (after a restart, on a new learner) never delays
- * heartbeats.
+ * event loop run between them, so that neither a long log (after a restart, on a new learner) nor
+ * a long command delays heartbeats.
  *
  * Invariant: `machine.appliedIndex` never passes the commit index, and grows by exactly one per
  * entry. An entry that cannot be decoded stops the server: skipping it would make this replica's
@@ -21,8 +21,8 @@ import { decodeCommand } from '../../wire/log/command-codec.js';
 /** How long a slice may block the event loop, milliseconds. */
 const sliceMillisMax = 8;
 
-/** Entries applied between two checks of the clock. */
-const entriesBetweenLooks = 128;
+/** The most entries that are taken from memory at once. */
+const entriesAtOnce = 128;
 
 /** The most bytes per read of the log on disk. */
 const readBytesMax = 1024 * 1024;
@@ -52,6 +52,11 @@ export interface ApplierDeps {
 export class Applier {
   readonly #deps: ApplierDeps;
   #target: Index = 0;
+  /** Committed entries, and the position of the first one that is not applied. */
+  #entries: readonly Entry[] = [];
+  #next = 0;
+  /** The steps that prepare this entry, if it is a long command; else null. */
+  #steps: Iterator<void> | null = null;
   #busy = false;
   #stopped = false;
 
@@ -72,27 +77,22 @@ export class Applier {
   }
 
   #slice(): void {
-    if (this.#stopped) return;
     const { machine, clock, listener, meters } = this.#deps;
     const begun = clock.monotonicMillis();
-    const until = begun + sliceMillisMax;
     const before = machine.appliedIndex;
-    while (machine.appliedIndex < this.#target) {
-      const first = machine.appliedIndex + 1;
-      const last = Math.min(this.#target, machine.appliedIndex + entriesBetweenLooks);
-      const entries = this.#deps.core.entriesInMemory(first, last);
-      if (entries === null) {
-        this.#readFromDisk(first, last);
-        break;
-      }
-      if (!this.#applyAll(entries)) return;
-      if (machine.appliedIndex < this.#target && clock.monotonicMillis() >= until) {
+    while (machine.appliedIndex < this.#target && !this.#stopped) {
+      if (this.#next === this.#entries.length && !this.#fetch()) break;
+      if (this.#steps?.next().done !== false) this.#applyNext();
+      if (
+        machine.appliedIndex < this.#target &&
+        clock.monotonicMillis() >= begun + sliceMillisMax
+      ) {
         this.#busy = true;
         clock.afterTurn(() => this.#resume());
         break;
       }
     }
-    if (machine.appliedIndex === before) return;
+    if (machine.appliedIndex === before || this.#stopped) return;
     meters?.applies.add(clock.monotonicMillis() - begun);
     listener.sliceEnded(machine.appliedIndex);
   }
@@ -102,32 +102,37 @@ export class Applier {
     this.#slice();
   }
 
-  #readFromDisk(first: Index, last: Index): void {
+  /** Gets the next entries. @returns false if they are read from disk, which resumes the work */
+  #fetch(): boolean {
+    const { machine, core, store, listener } = this.#deps;
+    const first = machine.appliedIndex + 1;
+    const last = Math.min(this.#target, machine.appliedIndex + entriesAtOnce);
+    this.#entries = core.entriesInMemory(first, last) ?? [];
+    this.#next = 0;
+    if (this.#entries.length > 0) return true;
     this.#busy = true;
-    this.#deps.store.read(first, this.#target, readBytesMax, (error, entries) => {
+    store.read(first, this.#target, readBytesMax, (error, entries) => {
       if (this.#stopped) return;
-      if (error !== null) return this.#deps.listener.fatal(error.message);
+      if (error !== null) return listener.fatal(error.message);
       assert(entries.length > 0, `committed entries ${first} to ${last} are not in the log`);
-      if (!this.#applyAll(entries)) return;
-      this.#deps.listener.sliceEnded(this.#deps.machine.appliedIndex);
-      this.#deps.clock.afterTurn(() => this.#resume());
+      this.#entries = entries;
+      this.#resume();
     });
+    return false;
   }
 
-  /** Returns false when the server had to stop. */
-  #applyAll(entries: readonly Entry[]): boolean {
+  #applyNext(): void {
     const tracer = this.#deps.meters?.tracer;
-    for (const entry of entries) {
-      tracer?.applying(entry.index);
-      const reply = this.#apply(entry);
-      tracer?.idle();
-      if (reply === 'halted') return false;
-      this.#deps.listener.applied(entry, reply);
-    }
-    return true;
+    const entry = this.#entries[this.#next] as Entry;
+    tracer?.applying(entry.index);
+    const reply = this.#apply(entry);
+    tracer?.idle();
+    if (reply === 'not applied') return;
+    this.#next += 1;
+    this.#deps.listener.applied(entry, reply);
   }
 
-  #apply(entry: Entry): Reply | null | 'halted' {
+  #apply(entry: Entry): Reply | null | 'not applied' {
     const { machine, listener } = this.#deps;
     assert(entry.index === machine.appliedIndex + 1, 'entries are applied one after the other');
     const meta = { index: entry.index, term: entry.term, timeMillis: entry.timeMillis };
@@ -143,14 +148,15 @@ export class Applier {
     try {
       const command = decodeCommand(entry.data);
       if (command.op === 'raiseVersion') this.#checkVersion(command.version);
-      return machine.apply(meta, command);
+      this.#steps = this.#steps === null ? machine.prepare(command) : null;
+      return this.#steps === null ? machine.apply(meta, command) : 'not applied';
     } catch (error) {
       this.#stopped = true;
       const why = error instanceof Error ? error.message : String(error);
       listener.fatal(
         `log entry ${entry.index} cannot be applied (${why}): install a newer version`,
       );
-      return 'halted';
+      return 'not applied';
     }
   }
 
