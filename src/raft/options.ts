@@ -21,7 +21,7 @@ export interface RaftOptions {
   readonly inflightBytesMax: number;
   /** Uncommitted bytes above which a leader refuses commands as OVERLOADED. @default 64 MiB */
   readonly uncommittedBytesMax: number;
-  /** Memory for applied and persisted entries, for followers slightly behind. @default 32 MiB */
+  /** Memory for applied and persisted entries, for followers slightly behind. @default 16 MiB */
   readonly tailBytesMax: number;
   /** Ticks after which an unfinished transfer is given up. @default 12 */
   readonly transferTicksMax: number;
@@ -40,7 +40,7 @@ export const raftOptionsDefault: RaftOptions = Object.freeze({
   inflightMessagesMax: 64,
   inflightBytesMax: 8 * 1024 * 1024,
   uncommittedBytesMax: 64 * 1024 * 1024,
-  tailBytesMax: 32 * 1024 * 1024,
+  tailBytesMax: 16 * 1024 * 1024,
   transferTicksMax: 12,
   unanimousTicks: 0,
 });

@@ -87,6 +87,26 @@ test('values take the rooms of those that are gone, but for what someone reads',
   writer.check();
 });
 
+test('a store does not grow while one reader follows the other', () => {
+  const writer = new Writer(3);
+  const { keys } = writer;
+  const rng = new Rng(4);
+  for (let i = 0; i < 40_000; i++) writer.write(`key ${i}`, 1000);
+  let done = keys.read();
+  let most = 0;
+  for (let i = 1; i <= 60_000; i++) {
+    writer.write(`key ${rng.below(40_000)}`, 1000);
+    if (i % 100 === 0) keys.compact(keys.revision);
+    most = Math.max(most, keys.valueMemory.held);
+    if (i % 1000 > 0) continue;
+    const next = keys.read();
+    done();
+    done = next;
+  }
+  assert.ok(most < 46 * mebibyte, `${most} bytes held`);
+  writer.check();
+});
+
 test('where nothing is compacted, no key is looked at before the first version comes', () => {
   const writer = new Writer(6);
   for (let i = 0; i < 1000; i++) writer.write(`key ${i}`, 1);

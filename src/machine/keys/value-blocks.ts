@@ -3,10 +3,10 @@
  * do not slow down garbage collection.
  *
  * Invariant: bytes that a reader may see are never overwritten, so a frozen state stays valid.
- * While there are no readers, a new value may reuse the space of a deleted one of the same length,
- * so a store does not grow if its values are only replaced. Other holes are closed by moving the
- * rest of their block elsewhere, a few values at a time. A block is freed when nothing refers to
- * it.
+ * A new value may reuse the space of one of the same length that was deleted before all present
+ * readers began. So a store does not grow if its values are only replaced. Other holes are closed
+ * by moving the rest of their block elsewhere, a few values at a time. A block is freed when
+ * nothing refers to it.
  */
 
 /** Smallest and largest shared block, bytes. A small store has small blocks. */
@@ -35,8 +35,8 @@ export class ValueBlock {
   readonly bytes: Uint8Array;
   /** The start of each value, and finally the start of the next new one. */
   readonly starts: number[] = [0];
-  /** The owner of each value; null: the value was deleted. */
-  readonly owners: (ValueOwner | null)[] = [];
+  /** The owner of each value. For a deleted one, the number of the last reader that may see it. */
+  readonly owners: (ValueOwner | number)[] = [];
   /** Bytes of the values that are not deleted. */
   live = 0;
 
@@ -67,8 +67,9 @@ export class ValueBlocks {
   /** The block whose holes are being reused, and the next slot to check. */
   #holed: ValueBlock | null = null;
   #nextSpace = 0;
-  /** Number of readers of frozen states. */
-  #readers = 0;
+  /** The numbers of the present readers, ascending, and that of the last one that began. */
+  readonly #readers: number[] = [];
+  #lastReader = 0;
 
   /** Bytes of all values that are not deleted. */
   get liveBytes(): number {
@@ -85,20 +86,20 @@ export class ValueBlocks {
   place(owner: ValueOwner, valueBytes: number): Uint8Array {
     // An empty value is in no real block, because it would keep the whole block in memory.
     if (valueBytes === 0) return noBlock.bytes;
-    if (this.#readers === 0 && this.#findSpace(valueBytes)) {
+    if (this.#findSpace(valueBytes)) {
       return this.#settle(owner, this.#holed as ValueBlock, this.#nextSpace - 1);
     }
     return this.#add(owner, valueBytes);
   }
 
   /** Begins to read the present values in more than one turn.
-   * @returns a function that ends it. Until then no space is reused. */
+   * @returns a function that ends it. Until then their space is not reused. */
   read(): () => void {
-    this.#readers += 1;
-    let isReading = true;
+    const reader = ++this.#lastReader;
+    this.#readers.push(reader);
     return () => {
-      if (isReading) this.#readers -= 1;
-      isReading = false;
+      const at = this.#readers.indexOf(reader);
+      if (at >= 0) this.#readers.splice(at, 1);
     };
   }
 
@@ -106,7 +107,7 @@ export class ValueBlocks {
   release({ block, slot }: ValueOwner): void {
     if (block === noBlock) return;
     const bytes = valueBytesOf({ block, slot });
-    block.owners[slot] = null;
+    block.owners[slot] = this.#lastReader;
     block.live -= bytes;
     this.#liveBytes -= bytes;
     this.#forgetIfEmpty(block);
@@ -114,13 +115,15 @@ export class ValueBlocks {
 
   /** Closes some holes if they take too much memory. One call per write is enough. */
   tidy(): void {
-    if (this.#heldBytes - this.#liveBytes <= Math.max(holesMin, this.#heldBytes / 5)) return;
+    // A reader keeps the old blocks in memory, so moving their values would only copy them.
+    const share = this.#readers.length === 0 ? 1 / 5 : 1 / 3;
+    if (this.#heldBytes - this.#liveBytes <= Math.max(holesMin, this.#heldBytes * share)) return;
     for (let left = tidiedAtOnce; left > 0; left--) {
       if (this.#sparse === null || this.#next >= this.#sparse.owners.length) this.#findSparse();
       if (this.#sparse === null) return;
-      const owner = this.#sparse.owners[this.#next] ?? null;
+      const owner = this.#sparse.owners[this.#next];
       this.#next += 1;
-      if (owner === null) continue;
+      if (typeof owner !== 'object') continue;
       const value = storedValue(owner);
       this.release(owner);
       this.#add(owner, value.length).set(value);
@@ -158,7 +161,8 @@ export class ValueBlocks {
       if (block === null) return false;
       const slot = this.#nextSpace;
       this.#nextSpace += 1;
-      const isFree = block.owners[slot] === null;
+      const seenBy = block.owners[slot];
+      const isFree = typeof seenBy === 'number' && seenBy < (this.#readers[0] ?? seenBy + 1);
       if (isFree && valueBytesOf({ block, slot }) === valueBytes) return true;
     }
     return false;

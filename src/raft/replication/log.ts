@@ -296,9 +296,9 @@ export class RaftLog {
       this.#tailBytes -= entryBytes(entry);
       head++;
     }
+    this.#tail.fill(undefined as never, this.#head, head);
     this.#head = head;
-    // Shifting copies the rest, so it waits until half of the array is unused. Until then the
-    // places before the head keep their entries in memory.
+    // Shifting copies the rest, so it waits until half of the array is unused.
     if (head > 64 && head * 2 > this.#tail.length) {
       this.#tail = this.#tail.slice(head);
       this.#head = 0;
