@@ -66,6 +66,17 @@ for (const [what, chunks] of badClients) {
 }
 
 test(
+  'many silent connections are all closed, but only 32 in a second',
+  besiege(async (victim) => {
+    const begin = performance.now();
+    const all = Array.from({ length: 65 }, () => rawConnection(victim).ended);
+    await within(Promise.all(all), 'all ends', 10_000);
+    const took = performance.now() - begin;
+    assert.ok(took > 1000, `${took} ms`);
+  }),
+);
+
+test(
   'a silent connection, and a handshake of one byte at a time, end in time',
   besiege(async (victim) => {
     const begin = performance.now();

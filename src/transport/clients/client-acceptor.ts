@@ -12,7 +12,7 @@
 
 import { createServer as createListener, type Server as Listener, type Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { Clock } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/clock.js';
 import type { Usage } from '../../base/usage.js';
 import type { Address } from '../../wire/bytes/addresses.js';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../addresses/socket-path.js';
@@ -39,6 +39,10 @@ const waitingMax = 4096;
 /** Connections that have not sent anything. Clients send at once, so the oldest is closed first. It
  * costs less to keep one than to accept it again. */
 const silentMax = 16_384;
+
+/** Most silent connections that are closed in a second because of their age. Their clients may
+ * connect again at once, which costs more than keeping them. */
+const expiredPerSecondMax = 32;
 
 /** The shortest messages, bytes. Inside TLS, it is the keepalive of the native protocol. */
 const messageBytesMin = { plain: 8, inTls: 4 };
@@ -84,7 +88,9 @@ export class ClientAcceptor {
   /** Further ports, which serve only HTTP and ZooKeeper's protocol, and their connections. */
   readonly #listeners: Listener[] = [];
   readonly #onlyHttp = new WeakSet<Socket>();
-  readonly #silent = new Set<Socket>();
+  /** Connections that have not shown their protocol, with their deadlines; the oldest is first. */
+  readonly #silent = new Map<Socket, number>();
+  #expiry: Timer | null = null;
   readonly #waiting = new FairQueue<NewConnection>(waitingMax);
   /** Handshakes in progress: a function that stops counting each, by the address of the client. */
   readonly #handshakes = new Map<string, () => void>();
@@ -160,12 +166,10 @@ export class ClientAcceptor {
       return;
     }
     const { clock, firstBytesMillisMax } = this.#deps;
-    const timeout = clock.after(firstBytesMillisMax, () => socket.destroy());
     const delayMillis = this.#floods.delayOf(socket);
     const isRead = delayMillis > 0 && delayMillis < firstBytesMillisMax;
     const delay = isRead ? clock.after(delayMillis, () => socket.resume()) : null;
     const settle = (): void => {
-      timeout.cancel();
       delay?.cancel();
       this.#silent.delete(socket);
     };
@@ -187,14 +191,16 @@ export class ClientAcceptor {
     });
     const stopWatching = this.#floods.watch(socket, messageBytesMin.plain);
     if (delayMillis === 0) socket.resume();
-    this.#silent.add(socket);
+    this.#silent.set(socket, clock.monotonicMillis() + firstBytesMillisMax);
+    this.#expiry ??= clock.after(firstBytesMillisMax, () => this.#expire());
   }
 
   /** Closes all connections that still wait, and accepts no more. */
   close(): void {
     this.#isClosed = true;
     for (const listener of this.#listeners) listener.close();
-    for (const socket of this.#silent) socket.destroy();
+    this.#expiry?.cancel();
+    for (const socket of this.#silent.keys()) socket.destroy();
     for (let next = this.#waiting.next(); next !== null; next = this.#waiting.next()) {
       next.socket.destroy();
     }
@@ -205,11 +211,29 @@ export class ClientAcceptor {
     for (const socket of this.#open) socket.destroy();
   }
 
+  /** Closes the connections that have been silent for too long. */
+  #expire(): void {
+    const { clock } = this.#deps;
+    let left = expiredPerSecondMax;
+    this.#expiry = null;
+    for (const [socket, deadline] of this.#silent) {
+      const waitMillis = deadline - clock.monotonicMillis();
+      if (waitMillis > 0 || left === 0) {
+        const pauseMillis = (1000 * (expiredPerSecondMax - left)) / expiredPerSecondMax;
+        this.#expiry = clock.after(Math.max(waitMillis, pauseMillis), () => this.#expire());
+        return;
+      }
+      left -= 1;
+      this.#silent.delete(socket);
+      socket.destroy();
+    }
+  }
+
   /** Closes a waiting connection at the limits, so that other servers can connect. */
   #makeSpace(): void {
     const isFull = this.#open.size >= this.#deps.socketsMax;
     if (this.#silent.size >= silentMax || (isFull && this.#silent.size > this.#waiting.size)) {
-      const [oldest] = this.#silent;
+      const [oldest] = this.#silent.keys();
       oldest?.destroy();
     } else if (isFull) this.#refuse(this.#waiting.drop());
   }
