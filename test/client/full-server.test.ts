@@ -60,4 +60,22 @@ test('operators are served by a full server, and nobody else keeps their places'
   assert.is(server?.front.clients, 0);
 });
 
+test('many clients ask for the status less often, unless their server is silent', async () => {
+  const { clock, cluster } = world();
+  cluster.commandMillis = 1;
+  const clients = Array.from({ length: 200 }, () => cluster.client({ preferLeader: false }));
+  for (const client of clients)
+    client
+      .follow()
+      .next()
+      .catch(() => {});
+  await clock.pass(30_000);
+  const before = cluster.statuses;
+  await clock.pass(20_000);
+  assert.ok(cluster.statuses - before < 250, 'every two seconds would be 2,000');
+  for (const server of cluster.servers.values()) server.isPaused = true;
+  await clock.pass(2100);
+  assert.ok(cluster.statuses - before >= 400);
+});
+
 test.run();

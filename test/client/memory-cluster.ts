@@ -73,6 +73,8 @@ export class MemoryCluster implements ClientDialer {
   readonly records: StreamRecord[] = [];
   readonly applied: Command[] = [];
   readonly dials: string[] = [];
+  /** How often a server has made its status. */
+  statuses = 0;
   /** What a handshake costs a server, which makes one after the other. */
   handshakeMillis = 0;
   /** How long a server takes to do a command. It shows meanwhile that it lives. */
@@ -467,6 +469,7 @@ export class MemoryCluster implements ClientDialer {
   }
 
   #status(address: string): ClusterStatus {
+    this.statuses += 1;
     const all = [...this.servers.keys()];
     const names = this.joining.has(address) ? all.slice(0, 1) : all;
     const idOf = (name: string) => all.indexOf(name) + 1;

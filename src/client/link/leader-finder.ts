@@ -8,12 +8,18 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import type { ClientDialer } from '../../transport/api/transport.js';
+import { clientSpeakMillis } from '../../transport/api/transport-options.js';
 import type { ClientReply, ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ClientSettings } from '../options.js';
 import type { Link, Receiver } from './link.js';
 import type { Targets } from './search.js';
 
 const probeEveryMillis = 2000;
+/** A status costs a server as much as several writes. So its clients ask less often if they are
+ * many, unless it has missed a keepalive. */
+const probeMillisEach = 100;
+const probeMillisMax = 30_000;
+const silentMillisMax = 1.5 * clientSpeakMillis;
 /** A client that needed the leader within this time has a reason to move there. */
 const leaderWantedMillis = 10_000;
 /** If the client leaves a leader within this time, the move has failed: the leader may be full. */
@@ -86,7 +92,12 @@ export class LeaderFinder implements Receiver {
 
   /** Called regularly while the client has something open. */
   check(nowMillis: number): void {
-    if (nowMillis - this.#askedMillis >= probeEveryMillis) this.#ask();
+    const ageMillis = nowMillis - this.#askedMillis;
+    if (ageMillis < probeEveryMillis) return;
+    const { self, leader = null } = this.#status ?? {};
+    const sharedMillis = Math.min((self?.clients ?? 0) * probeMillisEach, probeMillisMax);
+    const isWell = leader !== null && this.#deps.link.silentMillis <= silentMillisMax;
+    if (ageMillis >= sharedMillis || !isWell) this.#ask();
   }
 
   /** Called for each request that only the leader can answer. */

@@ -136,6 +136,11 @@ export class Link {
     return this.#address;
   }
 
+  /** How long nothing has arrived from the server in use, milliseconds. */
+  get silentMillis(): number {
+    return this.#stream?.silentMillis ?? 0;
+  }
+
   /** Why no server serves, one line. A server's answer explains more than a failed connection. */
   get trouble(): string {
     return this.said ?? this.#trouble;
