@@ -15,7 +15,7 @@ import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { freePort } from './free-port.js';
 
-const program = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
+const built = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
 
 /** One line of a server's log. */
 export interface LogLine {
@@ -35,6 +35,8 @@ export interface StartOptions {
   /** Whether it looks for others by mDNS. @default false */
   readonly mdns?: boolean;
   readonly environment?: Readonly<Record<string, string>>;
+  /** The file `bin/quorate.js` of another version. @default this build */
+  readonly program?: string;
 }
 
 /** Waits for a promise, but not for ever. */
@@ -93,7 +95,7 @@ export class ServerProcess {
 
   /** Starts the process, whatever becomes of it. */
   launch(options: StartOptions = {}): void {
-    const { peers = [], flags = [], mdns = false, environment = {} } = options;
+    const { peers = [], flags = [], mdns = false, environment = {}, program = built } = options;
     const args = ['start', '--id', this.name, '--listen', this.address, '--data', this.data];
     if (peers.length > 0) args.push('--peers', peers.join(','));
     if (!mdns) args.push('--no-mdns');

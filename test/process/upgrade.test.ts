@@ -1,0 +1,129 @@
+/**
+ * A cluster of each kept release (`make keep-release`) is upgraded to this build, server by server
+ * and under load. Each version leads while the other follows, and each reads a snapshot of the
+ * other. The load comes from the release's own library. Clients of etcd and ZooKeeper write too.
+ */
+
+// time limit: 180 s
+
+import { execFileSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Client } from '../../src/client/client.js';
+import { connectEtcd } from '../bench/peers/etcd-client.js';
+import { connectZooKeeper } from '../bench/peers/zookeeper-client.js';
+import { recordsAt, type ServerProcess, Servers } from './servers.js';
+
+const releases = fileURLToPath(new URL('releases', import.meta.url));
+const flags = ['--stabilisation', '300', '--state-check', '500', '--snapshot-entries', '200'];
+
+/** Appends numbered records, and counts them in a key, until it is ended. No call may fail. */
+class Load {
+  readonly #client: Client;
+  readonly #running: Promise<void>;
+  #count = 0;
+  #isOver = false;
+  #written = (): void => {};
+
+  constructor(client: Client) {
+    this.#client = client;
+    this.#running = this.#run();
+    this.#running.catch(() => {});
+  }
+
+  /** Waits for so many writes that every server takes a snapshot. */
+  async goesOn(): Promise<void> {
+    const goal = this.#count + 200;
+    const reached = new Promise<void>((resolve) => {
+      this.#written = () => void (this.#count >= goal && resolve());
+    });
+    await Promise.race([reached, this.#running]);
+  }
+
+  /** @returns the number of records */
+  async end(): Promise<number> {
+    this.#isOver = true;
+    await this.#running;
+    return this.#count;
+  }
+
+  async #run(): Promise<void> {
+    for (; !this.#isOver; this.#count += 10, this.#written()) {
+      const writes = Array.from({ length: 10 }, (_, at) => [
+        this.#client.append(`${this.#count + at}`),
+        this.#client.add('count', 1),
+      ]);
+      await Promise.all(writes.flat());
+    }
+  }
+}
+
+/** Writes a key and a znode at one server, and reads both at another. */
+async function useOtherProtocols(from: ServerProcess, to: ServerProcess, key: number) {
+  for (const connect of [connectEtcd, connectZooKeeper]) {
+    const at = ({ address }: ServerProcess) =>
+      connect({ targets: [address], isTied: true, groupRecordsMax: null, closed: () => {} });
+    const [writer, reader] = [await at(from), await at(to)];
+    await writer.put(key, new Uint8Array(1000));
+    assert.ok((await reader.get(key, true)) > 1000);
+    await Promise.all([writer.close(), reader.close()]);
+  }
+}
+
+async function upgrade(release: string): Promise<void> {
+  const servers = new Servers(flags);
+  execFileSync('tar', ['-xzf', release, '-C', servers.folder]);
+  const old = { program: join(servers.folder, 'package/bin/quorate.js') };
+  const library = pathToFileURL(join(servers.folder, 'package/dist/program/index.js')).href;
+  const { connect } = (await import(library)) as typeof import('../../src/index.js');
+  let client: Client | null = null;
+  try {
+    for (const name of ['a', 'b', 'c']) await servers.add(name, old);
+    await servers.untilVoters(3);
+    const [a, b, c] = servers.all as [ServerProcess, ServerProcess, ServerProcess];
+    client = await connect({ targets: [a.address, b.address, c.address], timeoutMillis: 30_000 });
+    const lock = await client.lock('held', { ttlMillis: 60_000 });
+    const load = new Load(client);
+    const operator = await servers.client();
+    const lead = async (server: ServerProcess): Promise<void> => {
+      await servers.until('all alive', ({ members }) => members.every((m) => m.health === 'alive'));
+      await operator.transferLeader(server.name);
+      await load.goesOn();
+    };
+    await load.goesOn();
+    for (const [at, server] of [a, b, c].entries()) {
+      assert.is(await server.stop(), 0);
+      await load.goesOn();
+      await servers.start(server);
+      await lead(server);
+      await useOtherProtocols(at === 2 ? a : c, server, at);
+      if (at > 0) continue;
+      // A newcomer gets a snapshot from the leader.
+      await (await servers.add('old', old)).says('caught up with the cluster');
+      await lead(c);
+      await (await servers.add('new')).says('caught up with the cluster');
+    }
+    const count = await load.end();
+    assert.is(lock.signal.aborted, false);
+    const expected = Array.from({ length: count }, (_, at) => `${at}`);
+    for (const server of servers.all) assert.equal(await recordsAt(server.address), expected);
+    assert.is(Buffer.from((await operator.get('count'))?.value ?? []).toString(), `${count}`);
+    const errors = servers.all.flatMap(({ lines }) =>
+      lines.filter((line) => Number(line['level']) >= 50),
+    );
+    assert.equal(errors, []);
+  } finally {
+    await client?.close();
+    await servers.stopAll();
+  }
+}
+
+for (const name of readdirSync(releases)) {
+  test(`a cluster of ${name} is upgraded under load, and loses nothing`, () =>
+    upgrade(join(releases, name)));
+}
+
+test.run();
