@@ -79,8 +79,8 @@ endef
 .NOTPARALLEL:
 .PHONY: help install install-dev build check check-code check-types check-pure check-lint \
   check-layers check-dead check-docs check-package soak fix docs test sim fuzz mutants sim-mutants model run-server cluster kill-leader \
-  failover-test stale-read-demo recording demo compose-test bench bench-compare bench-profile \
-  bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-sessions bench-floods bench-console clean lab lab-deps deb executable check-kubernetes
+  failover-test stale-read-demo recording demo compose-test bench bench-compare bench-scaling bench-profile \
+  bench-deps etcd-deps zookeeper-deps compat compat-deps compat-failover monitoring-deps console-deps screenshots bench-sessions bench-floods bench-console clean lab lab-deps keep-release deb executable check-kubernetes
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' Makefile
@@ -236,16 +236,19 @@ bench: build ## Measure all, 15 minutes; ONLY=appends,reads,failover,queue,stora
 bench-compare: build ## The same loads on Quorate, etcd and ZooKeeper, in turn; REPORT=FILE JSON=FILE
 	@exec $(NODE_TS) test/bench/compare.ts
 
+bench-scaling: build ## Draw docs/plots, in 3 hours; ONLY=servers,clients,keys,values,time ROUNDS=n
+	@exec $(NODE_TS) test/bench/scaling.ts
+
 bench-profile: build ## Where the CPU time of an operation goes; OPERATION=get OUTSTANDING=64
 	@exec $(NODE_TS) test/bench/profile.ts
 
 # Where one cannot be installed, `make bench-compare` says so and measures the rest.
-bench-deps: etcd-deps ## Install etcd, ZooKeeper and a JRE for bench-compare, with apt-get
-	@if command -v java >/dev/null && [ -e /usr/share/java/zookeeper.jar ]; then echo "bench-compare has all it needs"; \
+bench-deps: etcd-deps ## Install etcd, ZooKeeper, a JRE and gnuplot for the comparisons, with apt-get
+	@if command -v java >/dev/null && command -v gnuplot >/dev/null && [ -e /usr/share/java/zookeeper.jar ]; then echo "bench-compare has all it needs"; \
 	elif command -v apt-get >/dev/null && [ "$$(id -u)" = 0 ]; then \
-	  set -- install -y -q --no-install-recommends zookeeper default-jre-headless; \
+	  set -- install -y -q --no-install-recommends zookeeper default-jre-headless gnuplot-nox; \
 	  apt-get "$$@" >/dev/null || { apt-get update -q >/dev/null && apt-get "$$@" >/dev/null; }; \
-	else echo "install ZooKeeper and a Java runtime: bench-compare starts its own" >&2; fi
+	else echo "install ZooKeeper, a Java runtime and gnuplot: bench-compare starts its own" >&2; fi
 
 # Debian 12 has etcd 3.4, so the programs of a newer Debian are unpacked. Tests prefer them.
 NEWER_ETCD = $(HOME)/.cache/quorate/etcd
@@ -337,6 +340,14 @@ compat-failover: build ## Time to the next put of etcd's Go client, on Quorate a
 
 check-kubernetes: install-dev ## Validate the manifests with a Kubernetes API, if one is installed
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/deploy/kubernetes.ts
+
+# Without what no test runs, it takes a third of the space in git.
+keep-release: build ## Keep this version in test/process/releases; tests upgrade a cluster from it
+	@folder=$$(mktemp -d); name=$$(npm pack --silent --pack-destination "$$folder" | tail -n 1) && \
+	  tar -xzf "$$folder/$$name" -C "$$folder" && mkdir -p test/process/releases && \
+	  tar -czf "test/process/releases/$$name" -C "$$folder" \
+	    --exclude docs --exclude types --exclude '*.map' --exclude '*.cjs' package; \
+	  code=$$?; rm -rf "$$folder"; exit $$code
 
 deb: build ## Build a Debian package: dist/quorate_VERSION_all.deb
 	@docs/deploy/debian/build.sh

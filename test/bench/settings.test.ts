@@ -43,15 +43,10 @@ const rows: readonly Row[] = [
     'compare.ts',
     { SYSTEMS: 'etdc' },
     2,
-    "SYSTEMS takes quorate, etcd, zookeeper, skeleton: not 'etdc'",
+    "zookeeper, quorate-etcd, quorate-zookeeper, skeleton: not 'etdc'",
   ],
   ['compare.ts', { SYSTEMS: 'quorate,zookeper' }, 2, "not 'zookeper'"],
-  [
-    'compare.ts',
-    { ONLY: 'write' },
-    2,
-    "ONLY takes writes, reads, spread, memory, keys, sizes, joins, failover: not 'write'",
-  ],
+  ['compare.ts', { ONLY: 'write' }, 2, "stream, joins, failover: not 'write'"],
   ['compare.ts', { SYSTEMS: 'etcd', PATH: '/nowhere' }, 1, 'nothing to measure'],
   [
     'bench.ts',
