@@ -75,7 +75,7 @@ const prepared: Readonly<Record<string, Command>> = {
 for (const [name, command] of Object.entries(prepared)) {
   test(`${name} is deleted in steps that nobody sees`, () => {
     const [plain, bench] = [filled(), filled()];
-    const before = seen(bench);
+    const before = seen(plain);
     const steps = bench.machine.prepare(command) as Iterator<void>;
     let count = 0;
     while (steps.next().done !== true) if (++count === 2) assert.equal(seen(bench), before);
