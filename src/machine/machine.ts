@@ -187,7 +187,7 @@ export class Machine {
    * nothing of them. The caller may skip them, or must run all and then apply this command. */
   prepare(command: Command): Iterator<void> | null {
     const part: StatePart = this.#parts[kindOf.command[command.op]];
-    return part.prepare?.(command as never) ?? null;
+    return part.prepare?.(command as never, () => this.#isAdmitted(command)) ?? null;
   }
 
   /** Applies a configuration entry. @throws AssertionError as `apply` does. */
@@ -449,20 +449,40 @@ export class Machine {
       const replies = command.puts.map((put) => this.#perform(meta, put, tag) as PutReply);
       return { kind: 'putEach', replies, index: meta.index, term: meta.term };
     }
-    // Permissions count as they are at the command's place in the log, not when it was sent.
-    const { auth, idempotency, stored } = this.#parts;
-    const caller = tag === null || auth.state.tokenKey === null ? null : this.callerOf(tag.session);
-    const denial =
-      caller && (auth.denial(caller, needOf(command)) ?? stored.fault(caller.name, command));
-    if (denial !== null) return refusedWith(meta, denial);
-    const alarm = this.#parts.alarms.fault(command);
-    if (alarm !== null) {
-      // What is wrong with a transaction itself is reported first, as in etcd.
-      return refusedWith(meta, (command.op === 'txn' && keyOpFault(command)) || alarm);
-    }
+    const caller = this.#callerFor(tag);
+    const fault = this.#fault(command, caller);
+    if (fault !== null) return refusedWith(meta, fault);
+    const { idempotency } = this.#parts;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     return part.apply(meta, command as never);
+  }
+
+  /** Whether `apply` would pass the command on to be executed. It changes nothing. */
+  #isAdmitted(command: Command): boolean {
+    const { tag = null } = command as { readonly tag?: SessionTag | null };
+    const { sessions, idempotency } = this.#parts;
+    const caller = this.#callerFor(tag);
+    if (tag !== null && !sessions.isNext(tag)) return false;
+    if (command.op === 'writeOnce' && !idempotency.isNew(command, caller?.name)) return false;
+    return this.#fault(command, caller) === null;
+  }
+
+  #callerFor(tag: SessionTag | null): Caller | null {
+    const isChecked = tag !== null && this.#parts.auth.state.tokenKey !== null;
+    return isChecked ? this.callerOf(tag.session) : null;
+  }
+
+  /** Why permissions, limits or alarms forbid a command, or null. They count as they are at the
+   * command's place in the log, not when it was sent. */
+  #fault(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
+    const { auth, stored, alarms } = this.#parts;
+    const denial =
+      caller && (auth.denial(caller, needOf(command)) ?? stored.fault(caller.name, command));
+    if (denial !== null) return denial;
+    const alarm = alarms.fault(command);
+    // What is wrong with a transaction itself is reported first, as in etcd.
+    return alarm && ((command.op === 'txn' && keyOpFault(command)) || alarm);
   }
 }
 

@@ -32,8 +32,9 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   /** Applies one of its commands. An error changes nothing. */
   apply(meta: ApplyMeta, command: C): Reply;
   /** Steps that shorten the next call of `apply`, and change nothing that anyone can see; null: it
-   * is short anyway. @default null */
-  prepare?(command: C): Iterator<void> | null;
+   * is short anyway. A command that will be refused gets none, or a client could repeat it to
+   * stall the cluster. @param isAdmitted false if the machine will refuse it @default null */
+  prepare?(command: C, isAdmitted: () => boolean): Iterator<void> | null;
   /** Returns the present state. The call itself is cheap. */
   freeze(): FrozenPart;
   /**

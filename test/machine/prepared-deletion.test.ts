@@ -114,4 +114,40 @@ test('nothing is prepared for few keys, or where it could not be used', () => {
   for (const op of others) assert.is(machine.prepare(untagged(op)), null);
 });
 
+test('nothing is prepared for a command that will be refused, or gets a stored reply', () => {
+  const bench = filled();
+  const all = remove('a..');
+  const used = { ...once, write: put('x', '1') };
+  bench.apply(used);
+  bench.apply({
+    op: 'changeAuth',
+    tag: null,
+    change: { kind: 'addUser', user: 'ann', hash: null },
+  });
+  bench.apply({ op: 'changeAuth', tag: null, change: { kind: 'enable', tokenKey: text('key') } });
+  const tagOf = (name: string, sequence = 1) => {
+    const caller = { name, passwordIndex: 0 };
+    const { index: session } = bench.apply({ op: 'registerCaller', caller });
+    return { session, sequence, acknowledgedBelow: 1 };
+  };
+  const commands: readonly Command[] = [
+    { ...all, tag: tagOf('ann') },
+    { op: 'revokeLease', tag: tagOf('ann'), lease: 7 },
+    { ...all, tag: tagOf('root', 2) },
+    { ...used, write: all },
+    untagged(txn([], [remove('a..b'), put('x', '1', { lease: 9 })])),
+  ];
+  for (const command of commands) assert.is(bench.machine.prepare(command), null);
+  assert.is.not(bench.machine.prepare({ ...all, tag: tagOf('root') }), null);
+});
+
+test('a large lease that expires after a small one gets an entry of its own', () => {
+  const bench = filled();
+  bench.apply({ op: 'grantLease', tag: null, lease: 9, ttlMillis: 2000 });
+  bench.apply({ op: 'expireLeases', term: 1, leaseMillis: 2 });
+  const checkpoint = prepared['an expired lease'] as Command;
+  assert.is(applied(bench, checkpoint).singly, 0);
+  assert.is.not(bench.machine.prepare(checkpoint), null);
+});
+
 test.run();

@@ -187,7 +187,7 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/machine/keys/key-values.ts',
     from: '    this.beforeChange?.(now.key);\n    this.#prepared = null;\n',
     to: '    this.beforeChange?.(now.key);\n',
-    killer: { file: 'machine/prepared-deletion.test.ts', test: 'is not used after a write' },
+    killer: { file: 'machine/prepared-deletion.test.ts', test: 'then refused is not used after' },
     why: 'a large deletion undoes an earlier write',
   },
   {
@@ -198,5 +198,14 @@ export const keyMutants: readonly Mutant[] = [
     to: '    copy.#epoch',
     killer: { file: 'machine/prepared-deletion.test.ts', test: 'in steps that nobody sees' },
     why: 'a reader sees half of a deletion',
+  },
+  {
+    name: 'refused-deletion-is-prepared',
+    traps: [],
+    file: 'src/machine/keys/key-transaction.ts',
+    from: ' || !isAdmitted()) return null;',
+    to: ') return null;',
+    killer: { file: 'machine/prepared-deletion.test.ts', test: 'a command that will be refused' },
+    why: 'a user without permissions stalls all writes',
   },
 ];

@@ -30,7 +30,7 @@ interface UsedKey extends Deadline<string> {
 interface IdempotencyParts {
   readonly keys: {
     write(meta: ApplyMeta, op: WriteOp): Reply;
-    prepare(op: WriteOp): Iterator<void> | null;
+    prepare(op: WriteOp, isAdmitted: () => boolean): Iterator<void> | null;
   };
 }
 
@@ -45,12 +45,12 @@ export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> 
   }
 
   /** @param user each has its own keys, or one could get the replies of another. @default none */
-  apply(meta: ApplyMeta, { key, ttlMillis, write }: WriteOnce, user?: string): Reply {
-    if (key.length > idempotencyKeyBytesMax || ttlMillis < 1 || ttlMillis > leaseTtlMillisMax) {
+  apply(meta: ApplyMeta, command: WriteOnce, user?: string): Reply {
+    const { ttlMillis, write } = command;
+    const id = idOf(command, user);
+    if (id === null) {
       return refused(meta, 'BAD_REQUEST', 'an idempotency key or its duration is out of range');
     }
-    const owner = user === undefined ? '' : byteText(utf8Bytes(`\0${user.length} ${user}`));
-    const id = owner + byteText(key);
     const first = this.deadlines.get(id);
     if (first !== undefined) return first.reply;
     const reply = this.#parts.keys.write(meta, write);
@@ -61,8 +61,14 @@ export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> 
     return reply;
   }
 
-  prepare({ write }: WriteOnce): Iterator<void> | null {
-    return this.#parts.keys.prepare(write);
+  /** Whether `apply` would execute the write. */
+  isNew(command: WriteOnce, user?: string): boolean {
+    const id = idOf(command, user);
+    return id !== null && this.deadlines.get(id) === undefined;
+  }
+
+  prepare({ write }: WriteOnce, isAdmitted: () => boolean): Iterator<void> | null {
+    return this.#parts.keys.prepare(write, isAdmitted);
   }
 
   get weight(): Weight {
@@ -87,6 +93,15 @@ export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> 
   }
 
   restored(): void {}
+}
+
+/** Null: the key or its duration is out of range. */
+function idOf({ key, ttlMillis }: WriteOnce, user: string | undefined): string | null {
+  if (key.length > idempotencyKeyBytesMax || ttlMillis < 1 || ttlMillis > leaseTtlMillisMax) {
+    return null;
+  }
+  const owner = user === undefined ? '' : byteText(utf8Bytes(`\0${user.length} ${user}`));
+  return owner + byteText(key);
 }
 
 function hasWritten(result: Reply | KeyResult): boolean {

@@ -134,13 +134,14 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     return this.write(meta, command);
   }
 
-  prepare(command: KeyCommand | WriteOp): Iterator<void> | null {
+  prepare(command: KeyCommand | WriteOp, isAdmitted: () => boolean): Iterator<void> | null {
     if (command.op !== 'deleteRange' && command.op !== 'txn') return null;
     const isLarge = (op: KeyOp | Step): op is DeleteRangeOp =>
       op.op === 'deleteRange' && !op.prevKv && keysIn(this.#keys, op) > keysPerStep;
-    if (!leavesOf(command).some(isLarge) || this.#formFault(command) !== null) return null;
+    if (!leavesOf(command).some(isLarge) || !isAdmitted()) return null;
+    const step = this.#check(command);
     // An earlier write of the same command would drop what was prepared.
-    const first = firstWriteOf(this.#choose(command));
+    const first = 'code' in step ? null : firstWriteOf(step);
     return first !== null && isLarge(first) ? this.#keys.prepareDeletion(spanOf(first)) : null;
   }
 
@@ -170,25 +171,33 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
 
   /** Executes an operation. If it writes, the caller must call `commit` afterwards. */
   evaluate(asked: KeyOp, meta: ApplyMeta = noEntry): KeyResult | ErrorInfo {
-    const op = numbered(asked, this.#keys.revision + 1);
-    const malformed = this.#formFault(op);
-    if (malformed !== null) return malformed;
-    const step = this.#choose(op);
-    this.#answerBytesLeft = keyAnswerBytesMax;
+    const step = this.#check(asked);
+    if ('code' in step) return step;
     this.#meta = meta;
+    if (this.#appends.length > 0) {
+      this.#appended = this.#parts.streams.appendAll(meta, this.#appends.splice(0)).toReversed();
+    }
+    return this.#run(step);
+  }
+
+  /** Chooses the operations, and checks them. It changes no state. */
+  #check(asked: KeyOp): Step | ErrorInfo {
+    const op = numbered(asked, this.#keys.revision + 1);
+    const malformed = keyOpFault(op);
+    if (malformed !== null) return malformed;
+    const tooMuch = op.op === 'txn' ? workFault(this.#keys, op) : null;
+    if (tooMuch !== null) return tooMuch;
+    const step = this.#choose(op);
+    const appends = this.#appends;
+    if (appends.length > 0) appends.length = 0;
+    this.#answerBytesLeft = keyAnswerBytesMax;
     this.#newLeases = 0;
     // Of two errors of a single put, etcd reports that of the lease.
     const leaseFault = step.op === 'put' ? this.#leaseFault(step.put) : null;
     const fault = leaseFault ?? this.#faultOf(step) ?? this.#writtenFault();
     this.#returned = null;
     if (this.#written.length > 0) this.#written.length = 0;
-    if (this.#appends.length === 0) return fault ?? this.#run(step);
-    const appends = this.#appends.splice(0);
-    const { streams } = this.#parts;
-    const refusal = fault ?? streams.appendsFault(appends);
-    if (refusal !== null) return refusal;
-    this.#appended = streams.appendAll(meta, appends).toReversed();
-    return this.#run(step);
+    return fault ?? (appends.length > 0 ? this.#parts.streams.appendsFault(appends) : null) ?? step;
   }
 
   #compact(meta: ApplyMeta, revision: number): Reply {
@@ -235,11 +244,6 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   // ---- check them ----
-
-  /** Why an operation is refused before its branches are chosen, or null. */
-  #formFault(op: KeyOp): ErrorInfo | null {
-    return keyOpFault(op) ?? (op.op === 'txn' ? workFault(this.#keys, op) : null);
-  }
 
   #faultOf(step: Step): ErrorInfo | null {
     switch (step.op) {

@@ -114,12 +114,10 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     }
   }
 
-  prepare(command: LeaseCommand): Iterator<void> | null {
+  prepare(command: LeaseCommand, isAdmitted: () => boolean): Iterator<void> | null {
     let id = command.op === 'revokeLease' ? command.lease : 0;
     if (command.op === 'expireLeases') id = this.#table.firstEnded(command.leaseMillis)?.id ?? 0;
-    // To find them, all keys of the store are read.
-    const isLarge = (this.#keys.get(id)?.size ?? 0) > keysAtOnceMax;
-    return isLarge ? this.#parts.store.prepareDeletion(id) : null;
+    return this.#isLarge(id) && isAdmitted() ? this.#parts.store.prepareDeletion(id) : null;
   }
 
   get weight(): Weight {
@@ -196,6 +194,8 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     let ended = 0;
     let keys = 0;
     for (const { id } of this.#table.expire(this.#leaseMillis)) {
+      // Only the first one was prepared. The next entry begins with this one.
+      if (ended > 0 && this.#isLarge(id)) break;
       keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
       keys += this.revoke(id) as number;
       ended += 1;
@@ -287,6 +287,11 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   restored(): void {}
+
+  /** Whether the deletion of its keys is prepared. That reads all keys of the store. */
+  #isLarge(id: LeaseId): boolean {
+    return (this.#keys.get(id)?.size ?? 0) > keysAtOnceMax;
+  }
 
   #deleteKeys(id: LeaseId): number {
     const { store } = this.#parts;

@@ -150,6 +150,13 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     return proceed;
   }
 
+  /** Whether `admit` would let the command proceed. It changes nothing. */
+  isNext(tag: SessionTag): boolean {
+    return (
+      tag.sequence === this.#byId.get(tag.session)?.nextSequence && this.admit(tag) === proceed
+    );
+  }
+
   /** Stores the reply of the command that was just admitted, and deletes the acknowledged ones. */
   store(tag: SessionTag, reply: Reply): void {
     const known = this.#byId.get(tag.session);

@@ -82,7 +82,7 @@ export class Applier {
     const before = machine.appliedIndex;
     while (machine.appliedIndex < this.#target && !this.#stopped) {
       if (this.#next === this.#entries.length && !this.#fetch()) break;
-      if (this.#steps?.next().done !== false) this.#applyNext();
+      this.#applyNext();
       if (
         machine.appliedIndex < this.#target &&
         clock.monotonicMillis() >= begun + sliceMillisMax
@@ -121,6 +121,7 @@ export class Applier {
     return false;
   }
 
+  /** Applies the next entry, or does one step of its preparation. */
   #applyNext(): void {
     const tracer = this.#deps.meters?.tracer;
     const entry = this.#entries[this.#next] as Entry;
@@ -146,6 +147,7 @@ export class Applier {
       return null;
     }
     try {
+      if (this.#steps?.next().done === false) return 'not applied';
       const command = decodeCommand(entry.data);
       if (command.op === 'raiseVersion') this.#checkVersion(command.version);
       this.#steps = this.#steps === null ? machine.prepare(command) : null;
