@@ -174,7 +174,7 @@ test('a fact that a peer has none of, or nothing of, gives no ratio', () => {
   ]);
 });
 
-test('a goal is judged by the median of the ratios within the rounds, if all peers were measured', () => {
+test('a goal is judged by the median of the ratios of the rounds, if it has all peers', () => {
   const rowOf = (system: System, point: Point, rates: readonly number[]): CompareRow => {
     return { system, servers: 3, point, samples: rates.map((rate) => sample(rate, 1)) };
   };

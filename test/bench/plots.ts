@@ -41,7 +41,8 @@ export function plot(axes: Axes, systems: readonly string[], readings: readonly 
       ? '1:2 with lines'
       : '1:2:3:4 with yerrorlines';
     const lines = systems.map((system, at) => {
-      return `'-' using ${style} lw 2 pt ${5 + 2 * at} ps 0.6 lc '${colours[at]}' title '${system}'`;
+      const look = `lw 2 pt ${5 + 2 * at} ps 0.6 lc '${colours[at]}'`;
+      return `'-' using ${style} ${look} title '${system}'`;
     });
     return [
       isWide ? 'set logscale y; set autoscale y' : 'unset logscale y; set yrange [0:*]',

@@ -7,6 +7,7 @@
  * ROUNDS (3); SECONDS of each load (3); MINUTES of `time` (120); PLOTS, a folder (docs/plots).
  */
 
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { play, type Scene } from '../demo/scene.js';
@@ -77,10 +78,7 @@ await play((120 * rounds + 2 * minutes) * 60_000, async (scene) => {
   const systems = contenders.map(({ name }) => name);
   const draw = (axes: Axes, readings: readonly Reading[]) => plot(axes, systems, readings);
   // Fails now, and not after hours, if gnuplot is missing.
-  draw(
-    { x: '', isLogarithmic: false, panels: [''] },
-    systems.map((system) => ({ system, x: 1, figures: [1] })),
-  );
+  execFileSync('gnuplot', ['--version']);
   mkdirSync(folder, { recursive: true });
   let failures = 0;
   for (const name of names) {

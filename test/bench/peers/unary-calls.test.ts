@@ -87,9 +87,9 @@ test('more than the server has a window for waits, and all of it arrives', async
   });
 });
 
-test('a message that is longer than a frame arrives whole', async () => {
+test('a message that is longer than a frame or a window arrives whole', async () => {
   await withEcho(async (calls) => {
-    for (const length of [16_379, 16_380, 40_000]) {
+    for (const length of [16_379, 16_380, 40_000, 1_000_000]) {
       const message = Buffer.from(Array.from({ length }, (_, at) => at % 251));
       assert.ok((await call(calls, '/a.B/One', message)).equals(message), `${length} bytes`);
     }

@@ -44,13 +44,11 @@ interface Call {
   readonly parts: Buffer[];
   /** The server sends many messages. */
   readonly isStream: boolean;
-}
-
-interface Waiting {
-  readonly path: string;
+  readonly stream: number;
   readonly message: Uint8Array;
-  readonly replied: Replied;
-  readonly isStream: boolean;
+  /** Bytes that were sent, with the prefix, and bytes that the server has added to the window. */
+  sent: number;
+  granted: number;
 }
 
 const nothing = Buffer.alloc(0);
@@ -60,8 +58,10 @@ export class UnaryCalls {
   readonly #address: string;
   readonly #closed: () => void;
   readonly #calls = new Map<number, Call>();
-  /** Calls that the server's window has no space for. */
-  #waiting: Waiting[] = [];
+  /** Calls that the server's windows have no space for. */
+  readonly #waiting = new Set<Call>();
+  /** The window with which a call begins. */
+  #callWindow = windowDefault;
   /** Headers that the server keeps, in the order in which it was notified of them. */
   readonly #kept: string[] = [];
   readonly #blocks = new Map<string, Uint8Array>();
@@ -86,33 +86,41 @@ export class UnaryCalls {
    * @param isStream the call stays open, and `replied` gets each message of the server.
    */
   call(path: string, message: Uint8Array, replied: Replied, isStream = false): void {
-    if (this.#sendWindow < prefixBytes + message.length) {
-      this.#waiting.push({ path, message, replied, isStream });
-      return;
-    }
     const stream = this.#nextStream;
     this.#nextStream += 2;
-    this.#calls.set(stream, { replied, parts: [], isStream });
-    const last = isStream ? 0 : flag.endStream;
+    const call = { replied, parts: [], isStream, stream, message, sent: 0, granted: 0 };
+    this.#calls.set(stream, call);
     const headers = this.#headers(path);
     this.#frame(frame.headers, flag.endHeaders, stream, headers.length);
     this.#socket.write(headers);
-    this.#sendWindow -= prefixBytes + message.length;
-    const first = message.subarray(0, frameBytesMax - prefixBytes);
-    let left = message.length - first.length;
-    this.#frame(frame.data, left === 0 ? last : 0, stream, prefixBytes + first.length);
-    const at = this.#socket.space(prefixBytes + first.length);
-    const { bytes } = this.#socket;
-    bytes[at] = 0;
-    bytes.writeUInt32BE(message.length, at + 1);
-    bytes.set(first, at + prefixBytes);
-    while (left > 0) {
-      const from = message.length - left;
-      const next = message.subarray(from, from + frameBytesMax);
-      left -= next.length;
-      this.#frame(frame.data, left === 0 ? last : 0, stream, next.length);
-      this.#socket.write(next);
+    if (!this.#send(call)) this.#waiting.add(call);
+  }
+
+  /** Sends as much of the message as the windows allow. @returns whether that was all */
+  #send(call: Call): boolean {
+    const { message } = call;
+    const total = prefixBytes + message.length;
+    while (call.sent < total) {
+      const window = Math.min(this.#sendWindow, this.#callWindow + call.granted - call.sent);
+      const length = Math.min(total - call.sent, frameBytesMax, window);
+      if (length < (call.sent === 0 ? prefixBytes : 1)) return false;
+      const end = call.sent + length;
+      this.#frame(
+        frame.data,
+        end === total && !call.isStream ? flag.endStream : 0,
+        call.stream,
+        length,
+      );
+      if (call.sent === 0) {
+        const at = this.#socket.space(prefixBytes);
+        this.#socket.bytes[at] = 0;
+        this.#socket.bytes.writeUInt32BE(message.length, at + 1);
+      }
+      this.#socket.write(message.subarray(Math.max(0, call.sent - prefixBytes), end - prefixBytes));
+      this.#sendWindow -= length;
+      call.sent = end;
     }
+    return true;
   }
 
   close(): void {
@@ -218,33 +226,46 @@ export class UnaryCalls {
       this.#frame(frame.ping, flag.ack, 0, payload.length);
       this.#socket.write(payload);
     } else if (type === frame.settings && (flags & flag.ack) === 0) {
-      this.#frame(frame.settings, flag.ack, 0, 0);
-    } else if (type === frame.window && stream === 0) {
-      this.#sendWindow += payload.readUInt32BE(0);
+      this.#settings(payload);
+    } else if (type === frame.window) {
+      const call = this.#calls.get(stream);
+      if (stream === 0) this.#sendWindow += payload.readUInt32BE(0);
+      else if (call !== undefined) call.granted += payload.readUInt32BE(0);
       this.#release();
     } else if (type === frame.goAway) {
       this.#socket.close();
     }
   }
 
+  #settings(payload: Buffer): void {
+    for (let at = 0; at < payload.length; at += 6) {
+      const isWindow = payload.readUInt16BE(at) === setting.initialWindow;
+      if (isWindow) this.#callWindow = payload.readUInt32BE(at + 2);
+    }
+    this.#frame(frame.settings, flag.ack, 0, 0);
+    this.#release();
+  }
+
   /** A server that refuses a call sends no message, only its reason, among the headers. */
   #ended(stream: number, call: Call, payload: Buffer): void {
     this.#calls.delete(stream);
+    this.#waiting.delete(call);
     const reply = joined(call.parts);
     if (reply.length >= prefixBytes) call.replied(null, reply.subarray(prefixBytes));
     else call.replied(new Error(`refused: ${payload.toString('latin1')}`), nothing);
   }
 
   #release(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const one of waiting) this.call(one.path, one.message, one.replied, one.isStream);
+    for (const call of this.#waiting) {
+      if (this.#sendWindow === 0) return;
+      if (this.#send(call)) this.#waiting.delete(call);
+    }
   }
 
   #end(reason: Error): void {
-    const calls = [...this.#calls.values(), ...this.#waiting];
+    const calls = [...this.#calls.values()];
     this.#calls.clear();
-    this.#waiting = [];
+    this.#waiting.clear();
     for (const { replied } of calls) replied(reason, nothing);
     this.#closed();
   }
