@@ -240,8 +240,8 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'auth-idempotency-shared',
     file: 'src/machine/machine.ts',
-    from: 'command, caller?.name)',
-    to: 'command)',
+    from: 'meta, command, caller?.name)',
+    to: 'meta, command)',
     killer: ofLogins('idempotency key of another'),
     why: 'a user gets the reply to the write of another',
   },

@@ -219,7 +219,7 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-write-behind-a-revocation',
     file: 'src/machine/machine.ts',
-    from: 'if (denial !== null) return refusedWith(meta, denial);',
+    from: 'if (denial !== null) return denial;',
     to: '',
     killer: worlds,
     why: 'a user writes through a server that has not applied the revocation yet',
