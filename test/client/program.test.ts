@@ -136,10 +136,16 @@ test('a small value does not keep its reply in memory', async () => {
     (await clock.until(watch.next())).value?.events[0]?.value,
     (await clock.until(client.delete({ prefix: '' }, { prevKv: true }))).prevKvs[0]?.value,
   ];
-  assert.equal(
-    small.map((bytes) => bytes?.buffer.byteLength),
-    [1, 1, 1, 1, 1, 1],
-  );
+  for (const bytes of small) assert.ok(bytes?.length === 1 && bytes.buffer.byteLength <= 4096);
+});
+
+test('small records that share a copy of their reply have their own bytes', async () => {
+  const { clock, client } = inProcess();
+  const texts = Array.from({ length: 900 }, (_, at) => `${at} `.repeat(at % 400));
+  await clock.until(client.appendBatch(texts));
+  const { records } = await clock.until(client.read({ limit: 900 }));
+  assert.equal(records.map(({ data }) => Buffer.from(data).toString()), texts);
+  assert.ok(new Set(records.map(({ data }) => data.buffer)).size < 600);
 });
 
 test.run();

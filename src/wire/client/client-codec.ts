@@ -427,13 +427,40 @@ export function encodeReply(value: ClientReply): Uint8Array {
   return encode(reply, value, value.type === 'records' ? recordsBytes(value) : 0);
 }
 
+/** Neighbouring small fields of a long reply share a copy of this size, bytes. A buffer for each
+ * field took more than half of the time of a client that reads a stream. */
+const pieceBytes = 4096;
+
 /** Copies byte fields that fill less than half of their buffer. A program may keep a value for
  * long, and a view would keep the whole reply in memory. */
 class CopyingReader extends ByteReader {
+  readonly #frame: Uint8Array;
+  /** The last shared copy, and where in the frame it begins. */
+  #piece: Uint8Array | null = null;
+  #pieceAt = 0;
+
+  constructor(frame: Uint8Array) {
+    super(frame);
+    this.#frame = frame;
+  }
+
   override bytes(bytesMax: number, name: string): Uint8Array {
     const view = super.bytes(bytesMax, name);
-    // Not `view.slice`, which does not copy a Buffer.
-    return view.length * 2 < view.buffer.byteLength ? Uint8Array.prototype.slice.call(view) : view;
+    if (view.length * 2 >= view.buffer.byteLength) return view;
+    const end = this.position;
+    const start = end - view.length;
+    const isAlone = view.length * 4 > pieceBytes || this.#frame.length < 4 * pieceBytes;
+    if (isAlone) return this.#copy(start, end);
+    if (this.#piece === null || end > this.#pieceAt + pieceBytes) {
+      this.#piece = this.#copy(start, start + pieceBytes);
+      this.#pieceAt = start;
+    }
+    return this.#piece.subarray(start - this.#pieceAt, end - this.#pieceAt);
+  }
+
+  /** Not `frame.slice`, which does not copy a Buffer. */
+  #copy(start: number, end: number): Uint8Array {
+    return Uint8Array.prototype.slice.call(this.#frame, start, end);
   }
 }
 
@@ -452,7 +479,11 @@ function encode<T>(format: Format<T>, value: T, size: number): Uint8Array {
   return writer.finish();
 }
 
-function decode<T>(format: Format<T>, frame: Uint8Array, Reader = ByteReader): T {
+function decode<T>(
+  format: Format<T>,
+  frame: Uint8Array,
+  Reader: new (frame: Uint8Array) => ByteReader = ByteReader,
+): T {
   checkSize(frame.length, frameBytesMax, 'a message');
   const reader = new Reader(frame);
   const value = format.read(reader);
