@@ -144,7 +144,10 @@ test('small records that share a copy of their reply have their own bytes', asyn
   const texts = Array.from({ length: 900 }, (_, at) => `${at} `.repeat(at % 400));
   await clock.until(client.appendBatch(texts));
   const { records } = await clock.until(client.read({ limit: 900 }));
-  assert.equal(records.map(({ data }) => Buffer.from(data).toString()), texts);
+  assert.equal(
+    records.map(({ data }) => Buffer.from(data).toString()),
+    texts,
+  );
   assert.ok(new Set(records.map(({ data }) => data.buffer)).size < 600);
 });
 

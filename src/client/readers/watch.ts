@@ -207,7 +207,8 @@ export class Watches extends Readers<OpenWatch> implements Receiver {
   /** Called regularly. */
   check(nowMillis: number): void {
     const { link } = this.#deps;
-    if (this.open.size === 0) this.#asking.abort();
+    // Each call of `abort` makes an error with a stack trace.
+    if (this.open.size === 0 && this.#isAskingNow) this.#asking.abort();
     if (this.open.size === 0 || !link.isOpen || this.#awaits !== 0) return;
     if (nowMillis - this.#askedMillis < this.#everyMillis) return;
     this.#askedMillis = nowMillis;
