@@ -233,7 +233,7 @@ compose-test: install-dev ## Five servers in containers: kill the leader under l
 bench: build ## Measure all, 15 minutes; ONLY=appends,reads,failover,queue,storage,keys JSON=FILE
 	@exec $(NODE_TS) test/bench/bench.ts
 
-bench-compare: build ## The same loads on Quorate, etcd and ZooKeeper, in turn; REPORT=FILE JSON=FILE
+bench-compare: build ## The same loads on Quorate, etcd and ZooKeeper, in turn; ONLY=goals REPORT=FILE
 	@exec $(NODE_TS) test/bench/compare.ts
 
 bench-scaling: build ## Draw docs/plots, in 3 hours; ONLY=servers,clients,keys,values,time ROUNDS=n
@@ -341,12 +341,12 @@ compat-failover: build ## Time to the next put of etcd's Go client, on Quorate a
 check-kubernetes: install-dev ## Validate the manifests with a Kubernetes API, if one is installed
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/deploy/kubernetes.ts
 
-# Without what no test runs, it takes a third of the space in git.
+# Files that no test needs are left out.
 keep-release: build ## Keep this version in test/process/releases; tests upgrade a cluster from it
 	@folder=$$(mktemp -d); name=$$(npm pack --silent --pack-destination "$$folder" | tail -n 1) && \
 	  tar -xzf "$$folder/$$name" -C "$$folder" && mkdir -p test/process/releases && \
 	  tar -czf "test/process/releases/$$name" -C "$$folder" \
-	    --exclude docs --exclude types --exclude '*.map' --exclude '*.cjs' package; \
+	    --exclude docs --exclude 'types*' --exclude '*.map' --exclude '*.cjs' package; \
 	  code=$$?; rm -rf "$$folder"; exit $$code
 
 deb: build ## Build a Debian package: dist/quorate_VERSION_all.deb

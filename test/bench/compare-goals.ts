@@ -10,7 +10,7 @@ import type { CompareRow, Facts } from './compare-rounds.js';
 import type { System } from './load-client.js';
 import { medianOf, type Point, type Sample } from './points.js';
 
-/** One figure for each round. */
+/** One figure for each round; a round that failed is a hole. */
 type Rounds = readonly number[];
 
 type Goal = readonly [name: string, found: Rounds, relation: '≥' | '≤', limit: number];
@@ -41,11 +41,17 @@ export function goalTable(rows: readonly CompareRow[], facts: Facts): string {
 }
 
 function loadGoals(rows: readonly CompareRow[]): readonly Goal[] {
-  const of = (system: System, point: Point, figure: keyof Sample, servers = 3): Rounds =>
-    rows
-      .find((row) => row.system === system && row.point === point && row.servers === servers)
-      ?.samples.map((sample) => (sample.operations > 0 ? Number(sample[figure]) : Number.NaN)) ??
-    [];
+  const of = (system: System, point: Point, figure: keyof Sample, servers = 3): Rounds => {
+    const found = rows.find(
+      (row) => row.system === system && row.point === point && row.servers === servers,
+    );
+    const rounds: number[] = [];
+    for (const sample of found?.samples ?? []) {
+      const isEndless = sample.operations === 0 && figure !== 'perSecond';
+      rounds[sample.round] = isEndless ? Number.POSITIVE_INFINITY : Number(sample[figure]);
+    }
+    return rounds;
+  };
   const toBest = (own: System, others: readonly System[], point: Point, figure: keyof Sample) => {
     const best = figure === 'perSecond' ? Math.max : Math.min;
     const theirs = others.map((other) => of(other, point, figure));
@@ -101,7 +107,9 @@ function combined(all: readonly Rounds[], best: (...figures: number[]) => number
 
 /** Leaves out the rounds in which one of the two is missing. */
 function divided(ones: Rounds, others: Rounds): Rounds {
-  return ones.map((one, round) => one / (others[round] ?? Number.NaN)).filter(Number.isFinite);
+  return ones
+    .map((one, round) => one / (others[round] ?? Number.NaN))
+    .filter((ratio) => ratio >= 0);
 }
 
 function shown(figure: number): string {

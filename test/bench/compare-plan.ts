@@ -19,7 +19,7 @@ const perClient = 0.004;
 const perWarmUp = 7;
 const perKill = 3.5;
 
-/** The parts that have a cluster of their own: what a system must take for each, and its seconds. */
+/** The parts that have a cluster of their own: the work that each needs, and its seconds. */
 const ownClusters: { readonly [part in Part]?: readonly [Work, number] } = {
   idle: ['idle', settleSeconds + idleSeconds],
   memory: ['join', 50],
@@ -86,7 +86,7 @@ export function trialsOf<C extends Pick<Contender, 'takes'>>(
   ];
   const others = wanted.flatMap((part) => {
     const [work] = ownClusters[part] ?? [];
-    // Once: the peers take a minute for it each.
+    // Memory is measured only once, because each peer needs a minute.
     return work === undefined || (part === 'memory' && round > 0) ? [] : each(work, part);
   });
   return [...loaded.filter(({ points }) => points.length > 0), ...others];

@@ -10,7 +10,9 @@ import { costTable, factTable, loadTable, sizeTable } from './compare-report.js'
 import { type CompareRow, noFacts } from './compare-rounds.js';
 import type { System } from './load-client.js';
 import type { Contender } from './peers/cluster.js';
-import type { Point, Sample } from './points.js';
+import type { Point } from './points.js';
+
+type Sample = CompareRow['samples'][number];
 
 const point: Point = {
   name: 'append',
@@ -22,9 +24,10 @@ const point: Point = {
 };
 
 /** One second; 0 operations: nobody answered in it. */
-function sample(operations: number, millis: number): Sample {
+function sample(operations: number, millis: number, round = 0): Sample {
   const micros = operations === 0 ? 0 : millis * 1000;
   return {
+    round,
     operations,
     seconds: 1,
     p50: micros,
@@ -175,14 +178,15 @@ test('a fact that a peer has none of, or nothing of, gives no ratio', () => {
 });
 
 test('a goal is judged by the median of the ratios of the rounds, if it has all peers', () => {
-  const rowOf = (system: System, point: Point, rates: readonly number[]): CompareRow => {
-    return { system, servers: 3, point, samples: rates.map((rate) => sample(rate, 1)) };
+  const rowOf = (system: System, point: Point, rates: readonly (number | null)[]): CompareRow => {
+    const samples = rates.flatMap((rate, round) => (rate === null ? [] : sample(rate, 1, round)));
+    return { system, servers: 3, point, samples };
   };
   const { eight, hundred } = goalLoads;
   const found = [
-    rowOf('quorate', eight, [300, 240, 800]),
-    rowOf('etcd', eight, [100, 100, 100]),
-    rowOf('zookeeper', eight, [50, 50, 400]),
+    rowOf('quorate', eight, [999, 300, 240, 800, 0, 260]),
+    rowOf('etcd', eight, [null, 100, 100, 100, 100, 100]),
+    rowOf('zookeeper', eight, [50, 50, 50, 400, 50, 50]),
     rowOf('quorate', hundred, [900]),
     rowOf('etcd', hundred, [100]),
   ];
@@ -190,7 +194,7 @@ test('a goal is judged by the median of the ratios of the rounds, if it has all 
   assert.equal(
     lines.map((line) => line.split(/ *\| */).slice(2, -1)),
     [
-      ['≥ 2.50', '2.40', '2.00 to 3.00', '3', 'no'],
+      ['≥ 2.50', '2.40', '0.00 to 3.00', '5', 'no'],
       ['≤ 1.00', '0.50', '0.50 to 0.50', '1', 'yes'],
     ],
   );

@@ -1,7 +1,7 @@
 /**
  * The rounds of the comparison. A system has the machine to itself while it is measured: its
  * cluster is started, loaded and ended before that of the next one begins; each round begins with
- * another system. What fails costs its own figures and no others.
+ * another system. A failure ends the work with that cluster, and with no other.
  */
 
 import { setTimeout } from 'node:timers/promises';
@@ -32,7 +32,7 @@ export interface CompareRow {
   readonly system: System;
   readonly servers: number;
   readonly point: Point;
-  readonly samples: Sample[];
+  readonly samples: (Sample & { readonly round: number })[];
 }
 
 /** What is measured beside the loads: its name in tables, and its unit. */
@@ -44,7 +44,7 @@ export const factNames = {
   memoryNew: ['memory of a server, new', 'MiB'],
   memoryAppends: ['memory of a server, after 1,000,000 appends', 'MiB'],
   memoryKeys: ['memory of a server with 1,000,000 keys', 'MiB'],
-  memoryRewritten: ['memory of a server with 1,000,000 keys, each rewritten', 'MiB'],
+  memoryRewritten: ['memory of a server with 1,000,000 keys, after each was rewritten', 'MiB'],
   deletion: ['deletion of 1,000,000 keys: longest wait of a read', 'ms'],
   idle: ['CPU of an idle server', '% of a core'],
   read: ['read of 1,000,000 records', 'MB/s'],
@@ -83,17 +83,20 @@ export class CompareRounds {
     for (const { contender, servers, part, points } of trials) {
       const failure = await LoadedCluster.run(this.#scene, [contender, servers], (loaded) => {
         if (servers === 3) this.#note(loaded, 'start', loaded.startMillis);
-        return this.#works[part]?.(loaded) ?? this.#loads(loaded, points);
+        return this.#works[part]?.(loaded) ?? this.#loads(loaded, points, round);
       });
       if (failure !== null) this.failures.push(failure);
     }
   }
 
-  async #loads(loaded: LoadedCluster, points: readonly Point[]): Promise<void> {
+  async #loads(loaded: LoadedCluster, points: readonly Point[], round: number): Promise<void> {
     await loaded.warmUp();
     for (const point of points) {
       const sample = await loaded.measure(point, this.#options.seconds);
-      this.#row(loaded.contender.system, loaded.pids.length, point).samples.push(sample);
+      this.#row(loaded.contender.system, loaded.pids.length, point).samples.push({
+        ...sample,
+        round,
+      });
       const [rate, p50, p99] = [sample.perSecond * point.batchRecords, sample.p50, sample.p99];
       loaded.say(`${wordsOf(point)}: ${Math.round(rate)}/s, ${p50} / ${p99} µs`);
     }

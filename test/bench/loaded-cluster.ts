@@ -73,7 +73,7 @@ export class LoadedCluster {
     return [leader, ...taking].map(({ address }) => address);
   }
 
-  /** Has the code of all servers and clients compiled. */
+  /** Runs loads until the code of all servers and clients is compiled. */
   async warmUp(): Promise<void> {
     for (const point of warmUps) {
       if (this.contender.takes(point.operation)) await this.measure(point, warmUpSeconds);

@@ -20,7 +20,7 @@ export interface Axes {
 }
 
 /** People with colour blindness can tell these apart (Okabe and Ito, 2008). */
-const colours = ['#0072b2', '#e69f00', '#009e73'];
+const colours = ['#0072b2', '#e69f00', '#009e73', '#56b4e9'];
 
 /** Median, least and most of the rounds, for each value of the variable. */
 export function curveOf(readings: readonly Reading[], system: string, panel: number) {

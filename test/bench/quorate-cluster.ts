@@ -48,11 +48,15 @@ class QuorateServer implements ClusterServer {
 
 class QuorateCluster implements Cluster {
   readonly #all: Servers;
+  readonly #voters: number;
   readonly servers: QuorateServer[];
 
   constructor(all: Servers) {
     this.#all = all;
-    const flags = all.all.length === 1 ? [] : ['--expect', `${all.all.length}`];
+    const size = all.all.length;
+    this.#voters = size;
+    // By default, a sixth and a seventh server would not vote. In etcd and ZooKeeper they do.
+    const flags = size === 1 ? [] : ['--expect', `${size}`, '--voters', `${Math.max(size, 5)}`];
     this.servers = all.all.map((server) => new QuorateServer(all, server, flags));
   }
 
@@ -73,7 +77,8 @@ class QuorateCluster implements Cluster {
       const isLevel = statuses.every(
         ({ leader, appliedIndex }) => leader !== null && appliedIndex + nearEntries > last,
       );
-      return isLevel ? true : null;
+      const voters = statuses[0]?.members.filter(({ role }) => role === 'voter').length ?? 0;
+      return isLevel && voters >= this.#voters ? true : null;
     });
   }
 

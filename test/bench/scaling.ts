@@ -17,8 +17,10 @@ import { markdown } from './compare-report.js';
 import { chosenOf, installedOf, inTurn, introduce, products } from './contenders.js';
 import { LoadedCluster } from './loaded-cluster.js';
 import type { Contender } from './peers/cluster.js';
+import { etcd } from './peers/etcd-cluster.js';
 import { type Axes, curveOf, plot, type Reading } from './plots.js';
 import type { Point } from './points.js';
+import { quorate, quorateAs } from './quorate-cluster.js';
 import { Settings } from './settings.js';
 
 /** One variable. `load` brings a cluster to one of its values, and says what to measure there. */
@@ -40,6 +42,9 @@ const contenders = installedOf(chosen);
 /** In `time`, all systems run at once. So each gets only this many writes a second. */
 const pacedPerSecond = 500;
 const pacedKeys = 100_000;
+
+/** Three servers take no more clients of the library. So that plot also shows etcd's API. */
+const libraryClientsMax = 3000;
 
 const variables: Record<(typeof names)[number], Variable> = {
   servers: { label: 'servers', values: [3, 5, 7], load: () => spread('', 'put', 256) },
@@ -75,27 +80,28 @@ await play((120 * rounds + 2 * minutes) * 60_000, async (scene) => {
   const { reporter } = scene;
   reporter.title('How Quorate and its peers scale');
   introduce(chosen, reporter);
-  const systems = contenders.map(({ name }) => name);
-  const draw = (axes: Axes, readings: readonly Reading[]) => plot(axes, systems, readings);
   // Fails now, and not after hours, if gnuplot is missing.
   execFileSync('gnuplot', ['--version']);
   mkdirSync(folder, { recursive: true });
   let failures = 0;
   for (const name of names) {
     reporter.step(name);
+    const hasLibrary = contenders.includes(quorate);
+    const own = name === 'clients' && hasLibrary ? [...contenders, quorateAs(etcd)] : contenders;
     const readings: Reading[] = [];
     const run = (contender: Contender) => measure(scene, name, contender, readings);
-    const reasons = name === 'time' ? (await Promise.all(contenders.map(run))).flat() : [];
+    const reasons = name === 'time' ? (await Promise.all(own.map(run))).flat() : [];
     for (let round = 0; round < rounds && name !== 'time'; round++) {
-      for (const contender of inTurn(contenders, round)) reasons.push(...(await run(contender)));
+      for (const contender of inTurn(own, round)) reasons.push(...(await run(contender)));
     }
     failures += reasons.filter((reason) => reason !== null).length;
     const first = name === 'time' ? 'CPU of all servers, µs a write' : 'writes a second';
     const panels = [first, '99th percentile, ms', 'memory of a server, MiB'];
     const isLogarithmic = name !== 'time' && name !== 'servers';
     const axes = { x: variables[name].label, isLogarithmic, panels };
-    writeFileSync(join(folder, `${name}.svg`), draw(axes, readings));
+    const systems = own.map((contender) => contender.name);
     reporter.show(`\n${tableOf(axes, systems, readings)}\n`);
+    writeFileSync(join(folder, `${name}.svg`), plot(axes, systems, readings));
   }
   if (failures > 0) throw new Error(`${failures} curves are not complete`);
 });
@@ -115,8 +121,10 @@ async function measure(
     const reason = await LoadedCluster.run(scene, [contender, size], async (loaded) => {
       await loaded.warmUp();
       for (const [at, x] of xs.entries()) {
+        if (name === 'clients' && contender === quorate && x > libraryClientsMax) return;
         const point = await load(x, loaded, xs[at - 1] ?? 0);
         const sample = await loaded.measure(point, name === 'time' ? 60 : seconds, 1000);
+        if (sample.operations === 0) throw new Error(`no answer at ${counted(x)}`);
         const first = name === 'time' ? (sample.serverMicros ?? 0) : sample.perSecond;
         const figures = [first, sample.p99 / 1000, loaded.memory];
         readings.push({ system: contender.name, x, figures });

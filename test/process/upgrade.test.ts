@@ -1,7 +1,8 @@
 /**
  * A cluster of each kept release (`make keep-release`) is upgraded to this build, server by server
- * and under load. Each version leads while the other follows, and each reads a snapshot of the
- * other. The load comes from the release's own library. Clients of etcd and ZooKeeper write too.
+ * and under load. Each version leads while the other follows, and this build reads the
+ * release's snapshots and logs. The load comes from the release's own library. Clients of etcd and
+ * ZooKeeper write too.
  */
 
 // time limit: 180 s
@@ -61,14 +62,14 @@ class Load {
   }
 }
 
-/** Writes a key and a znode at one server, and reads both at another. */
+/** Writes key and znode `key` at one server, and reads all up to it at another. */
 async function useOtherProtocols(from: ServerProcess, to: ServerProcess, key: number) {
   for (const connect of [connectEtcd, connectZooKeeper]) {
     const at = ({ address }: ServerProcess) =>
       connect({ targets: [address], isTied: true, groupRecordsMax: null, closed: () => {} });
     const [writer, reader] = [await at(from), await at(to)];
     await writer.put(key, new Uint8Array(1000));
-    assert.ok((await reader.get(key, true)) > 1000);
+    for (let each = 0; each <= key; each++) assert.ok((await reader.get(each, true)) > 1000);
     await Promise.all([writer.close(), reader.close()]);
   }
 }
@@ -85,26 +86,29 @@ async function upgrade(release: string): Promise<void> {
     await servers.untilVoters(3);
     const [a, b, c] = servers.all as [ServerProcess, ServerProcess, ServerProcess];
     client = await connect({ targets: [a.address, b.address, c.address], timeoutMillis: 30_000 });
-    const lock = await client.lock('held', { ttlMillis: 60_000 });
+    const lock = await client.lock('held', { ttlMillis: 5000 });
     const load = new Load(client);
     const operator = await servers.client();
-    const lead = async (server: ServerProcess): Promise<void> => {
-      await servers.until('all alive', ({ members }) => members.every((m) => m.health === 'alive'));
-      await operator.transferLeader(server.name);
-      await load.goesOn();
-    };
+    await useOtherProtocols(a, b, 0);
     await load.goesOn();
     for (const [at, server] of [a, b, c].entries()) {
       assert.is(await server.stop(), 0);
+      // The first time, an old server leads afterwards.
       await load.goesOn();
       await servers.start(server);
-      await lead(server);
-      await useOtherProtocols(at === 2 ? a : c, server, at);
-      if (at > 0) continue;
-      // A newcomer gets a snapshot from the leader.
-      await (await servers.add('old', old)).says('caught up with the cluster');
-      await lead(c);
-      await (await servers.add('new')).says('caught up with the cluster');
+      const { commitIndex } = await operator.status();
+      await servers.until(`${server.name} has caught up`, ({ self, appliedIndex }) => {
+        return self.name === server.name && appliedIndex > commitIndex;
+      });
+      await operator.transferLeader(server.name);
+      await load.goesOn();
+      await useOtherProtocols(at === 2 ? a : c, server, at + 1);
+    }
+    const { commitIndex } = await operator.status();
+    for (const { name } of servers.all) {
+      await servers.until(`${name} has the state of the others`, ({ self, machine }) => {
+        return self.name === name && (machine?.alikeAt ?? 0) > commitIndex;
+      });
     }
     const count = await load.end();
     assert.is(lock.signal.aborted, false);

@@ -116,7 +116,9 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
 
   prepare(command: LeaseCommand, isAdmitted: () => boolean): Iterator<void> | null {
     let id = command.op === 'revokeLease' ? command.lease : 0;
-    if (command.op === 'expireLeases') id = this.#table.firstEnded(command.leaseMillis)?.id ?? 0;
+    if (command.op === 'expireLeases') {
+      id = this.#table.firstEnded(Math.max(this.#leaseMillis, command.leaseMillis))?.id ?? 0;
+    }
     return this.#isLarge(id) && isAdmitted() ? this.#parts.store.prepareDeletion(id) : null;
   }
 
@@ -288,7 +290,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
 
   restored(): void {}
 
-  /** Whether the deletion of its keys is prepared. That reads all keys of the store. */
+  /** Whether it has so many keys that their deletion is prepared. That reads the whole store. */
   #isLarge(id: LeaseId): boolean {
     return (this.#keys.get(id)?.size ?? 0) > keysAtOnceMax;
   }

@@ -427,7 +427,7 @@ export function encodeReply(value: ClientReply): Uint8Array {
   return encode(reply, value, value.type === 'records' ? recordsBytes(value) : 0);
 }
 
-/** Neighbouring small fields of a long reply share a copy of this size, bytes. A buffer for each
+/** Neighbouring small fields of a long reply share one copy of this many bytes. A buffer for each
  * field took more than half of the time of a client that reads a stream. */
 const pieceBytes = 4096;
 
@@ -449,8 +449,8 @@ class CopyingReader extends ByteReader {
     if (view.length * 2 >= view.buffer.byteLength) return view;
     const end = this.position;
     const start = end - view.length;
-    const isAlone = view.length * 4 > pieceBytes || this.#frame.length < 4 * pieceBytes;
-    if (isAlone) return this.#copy(start, end);
+    const isSmall = view.length > 0 && view.length * 4 <= pieceBytes;
+    if (!isSmall || this.#frame.length < 4 * pieceBytes) return this.#copy(start, end);
     if (this.#piece === null || end > this.#pieceAt + pieceBytes) {
       this.#piece = this.#copy(start, start + pieceBytes);
       this.#pieceAt = start;

@@ -15,6 +15,7 @@ const operation = {
   ping: 11,
   multi: 14,
   reconfig: 16,
+  closeSession: -11,
 } as const;
 const eventXid = -1;
 const pingXid = -2;
@@ -117,7 +118,9 @@ export class ZooKeeperSession {
     return this.#call(operation.reconfig, [text(server), none, none, anyConfiguration]);
   }
 
+  /** Ends the session too. Otherwise it would expire during a later load. */
   close(): void {
+    this.#send(operation.closeSession, [], () => {});
     this.#socket.close();
   }
 
