@@ -9,7 +9,6 @@ import { UnaryCalls } from './unary-calls.js';
 
 const putPath = '/etcdserverpb.KV/Put';
 const rangePath = '/etcdserverpb.KV/Range';
-const deletePath = '/etcdserverpb.KV/DeleteRange';
 const txnPath = '/etcdserverpb.KV/Txn';
 const watchPath = '/etcdserverpb.Watch/Watch';
 
@@ -50,7 +49,6 @@ export async function connectEtcd({ targets, closed }: ClientOptions): Promise<L
     folder: {
       put: (key, value) => called(calls, putPath, folderPut(key, value)),
       putAll: (all, value) => putAll(all.map((key) => folderPut(key, value))),
-      clear: () => called(calls, deletePath, folder),
       list: async () => (await called(calls, rangePath, folder)).length,
       watch: (changed) => watched(calls, changed),
     },

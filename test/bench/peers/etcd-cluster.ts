@@ -154,7 +154,8 @@ export const etcd: Contender = {
       return null; // Not installed.
     }
   },
-  takes: (work) => work !== 'follow',
+  // The deletion of a million keys exceeds its time limit for a request.
+  takes: (work) => work !== 'follow' && work !== 'clear',
   connect: async () => connectEtcd,
   cluster: async (servers) => {
     const places: Place[] = [];
