@@ -43,8 +43,9 @@ const contenders = installedOf(chosen);
 const pacedPerSecond = 500;
 const pacedKeys = 100_000;
 
-/** Three servers take no more clients of the library. So that plot also shows etcd's API. */
-const libraryClientsMax = 3000;
+/** Three servers take no more clients of the library, so that plot also shows etcd's API. With
+ * 10,000 clients, etcd itself answers "too many requests". */
+const clientsMax: Partial<Record<Contender['system'], number>> = { quorate: 3000, etcd: 3000 };
 
 const variables: Record<(typeof names)[number], Variable> = {
   servers: { label: 'servers', values: [3, 5, 7], load: () => spread('', 'put', 256) },
@@ -121,7 +122,7 @@ async function measure(
     const reason = await LoadedCluster.run(scene, [contender, size], async (loaded) => {
       await loaded.warmUp();
       for (const [at, x] of xs.entries()) {
-        if (name === 'clients' && contender === quorate && x > libraryClientsMax) return;
+        if (name === 'clients' && x > (clientsMax[contender.system] ?? x)) return;
         const point = await load(x, loaded, xs[at - 1] ?? 0);
         const sample = await loaded.measure(point, name === 'time' ? 60 : seconds, 1000);
         if (sample.operations === 0) throw new Error(`no answer at ${counted(x)}`);
