@@ -118,9 +118,14 @@ test('a full member is deaf to commands, and hears all else', () => {
   );
 });
 
+/** These cores cannot read from a disk, so they keep all entries in memory. */
+const options = { tailBytesMax: 2 ** 30 };
+
 /** Three cores, of which 3 may be full; what is written is on disk at once. */
 class Cluster {
-  readonly cores = new Map([1, 2, 3].map((self) => [self, loneCore({ self, seed: self })]));
+  readonly cores = new Map(
+    [1, 2, 3].map((self) => [self, loneCore({ self, seed: self, options })]),
+  );
   readonly stage = new Stage();
   readonly down = new Set<MemberId>();
   /** Messages to 3, and bytes of entries in them. */

@@ -15,8 +15,8 @@ import type { Link, Receiver } from './link.js';
 import type { Targets } from './search.js';
 
 const probeEveryMillis = 2000;
-/** A status costs a server as much as several writes. So its clients ask less often if they are
- * many, unless it has missed a keepalive. */
+/** A status costs a server as much as several writes. So a client waits longer if the server has
+ * many clients. It does not if a keepalive of the server is late. */
 const probeMillisEach = 100;
 const probeMillisMax = 30_000;
 const silentMillisMax = 1.5 * clientSpeakMillis;
