@@ -136,7 +136,10 @@ test('a small value does not keep its reply in memory', async () => {
     (await clock.until(watch.next())).value?.events[0]?.value,
     (await clock.until(client.delete({ prefix: '' }, { prevKv: true }))).prevKvs[0]?.value,
   ];
-  for (const bytes of small) assert.ok(bytes?.length === 1 && bytes.buffer.byteLength <= 4096);
+  assert.equal(
+    small.map((bytes) => bytes?.buffer.byteLength),
+    [1, 1, 1, 1, 1, 1],
+  );
 });
 
 test('small records that share a copy of their reply have their own bytes', async () => {
@@ -149,6 +152,7 @@ test('small records that share a copy of their reply have their own bytes', asyn
     texts,
   );
   assert.ok(new Set(records.map(({ data }) => data.buffer)).size < 600);
+  assert.ok(records.every(({ data }) => data.buffer.byteLength <= 4096));
 });
 
 test.run();

@@ -431,6 +431,9 @@ export function encodeReply(value: ClientReply): Uint8Array {
  * field took more than half of the time of a client that reads a stream. */
 const pieceBytes = 4096;
 
+/** The first so many small fields of a reply get a copy of their own. */
+const ownCopiesMax = 16;
+
 /** Copies byte fields that fill less than half of their buffer. A program may keep a value for
  * long, and a view would keep the whole reply in memory. */
 class CopyingReader extends ByteReader {
@@ -438,6 +441,7 @@ class CopyingReader extends ByteReader {
   /** The last shared copy, and where in the frame it begins. */
   #piece: Uint8Array | null = null;
   #pieceAt = 0;
+  #smallFields = 0;
 
   constructor(frame: Uint8Array) {
     super(frame);
@@ -450,7 +454,7 @@ class CopyingReader extends ByteReader {
     const end = this.position;
     const start = end - view.length;
     const isSmall = view.length > 0 && view.length * 4 <= pieceBytes;
-    if (!isSmall || this.#frame.length < 4 * pieceBytes) return this.#copy(start, end);
+    if (!isSmall || ++this.#smallFields <= ownCopiesMax) return this.#copy(start, end);
     if (this.#piece === null || end > this.#pieceAt + pieceBytes) {
       this.#piece = this.#copy(start, start + pieceBytes);
       this.#pieceAt = start;
