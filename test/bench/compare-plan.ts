@@ -29,6 +29,9 @@ const ownClusters: { readonly [part in Part]?: readonly [Work, number] } = {
   failover: ['failover', 0],
 };
 
+/** Without the setting ONLY, the parts that have goals are measured. */
+const goalParts: readonly Part[] = ['goals', 'sizes', 'idle', 'keys', 'stream'];
+
 /** How much is measured. */
 export interface RoundOptions {
   readonly parts: readonly Part[];
@@ -50,7 +53,7 @@ export interface Trial<C> {
 /** Reads them; faults are the settings' to tell. */
 export function readRoundOptions(settings: Settings): RoundOptions {
   return {
-    parts: settings.some('ONLY', parts),
+    parts: settings.text('ONLY') === '' ? goalParts : settings.some('ONLY', parts),
     rounds: settings.whole('ROUNDS', 3),
     seconds: settings.number('SECONDS', 2),
     kills: settings.whole('KILLS', 21),
@@ -67,7 +70,7 @@ export function lossesOf({
 }
 
 /** The clusters of a round. All systems do one part before the next part begins. */
-export function trialsOf<C extends Pick<Contender, 'takes'>>(
+export function trialsOf<C extends Pick<Contender, 'system' | 'takes'>>(
   { parts: wanted }: RoundOptions,
   contenders: readonly C[],
   round: number,
@@ -86,8 +89,11 @@ export function trialsOf<C extends Pick<Contender, 'takes'>>(
   ];
   const others = wanted.flatMap((part) => {
     const [work] = ownClusters[part] ?? [];
-    // Memory is measured only once, because each peer needs a minute.
-    return work === undefined || (part === 'memory' && round > 0) ? [] : each(work, part);
+    if (work === undefined) return [];
+    // These take a minute or more, so only what has a goal is measured in every round.
+    const isOnce = (system: string): boolean =>
+      part === 'memory' || (part === 'keys' && system !== 'quorate');
+    return each(work, part).filter(({ contender }) => round === 0 || !isOnce(contender.system));
   });
   return [...loaded.filter(({ points }) => points.length > 0), ...others];
 }
@@ -95,7 +101,7 @@ export function trialsOf<C extends Pick<Contender, 'takes'>>(
 /** Measured loads of all systems in all rounds, and the seconds of everything. */
 export function planOf(
   options: RoundOptions,
-  contenders: readonly Pick<Contender, 'takes'>[],
+  contenders: readonly Pick<Contender, 'system' | 'takes'>[],
 ): { readonly loads: number; readonly seconds: number } {
   const [killed, stopped] = lossesOf(options);
   let [loads, seconds] = [0, 0];

@@ -3,9 +3,9 @@
  * What is not installed is named and left out. Exit code 0 when everything was measured, whatever
  * the figures; 1 when a part of it failed.
  *
- * Settings, from the environment: ONLY=goals,idle,… (compare-points.ts); SYSTEMS=quorate,etcd,…
- * (load-client.ts); ROUNDS (3), SECONDS of each load (2), KILLS of each system (21); REPORT=FILE
- * for the tables, JSON=FILE for every figure of every round.
+ * Settings, from the environment: ONLY=goals,idle,… (compare-points.ts; by default the parts with
+ * goals); SYSTEMS=quorate,etcd,… (load-client.ts); ROUNDS (3), SECONDS of each load (2), KILLS of
+ * each system (21); REPORT=FILE for the tables, JSON=FILE for every figure of every round.
  */
 
 import { writeFileSync } from 'node:fs';
