@@ -7,7 +7,7 @@
  * ROUNDS (3); SECONDS of each load (3); MINUTES of `time` (120); PLOTS, a folder (docs/plots).
  */
 
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { play, type Scene } from '../demo/scene.js';
@@ -36,6 +36,9 @@ const chosen = chosenOf(products, settings);
 const [rounds, seconds] = [settings.whole('ROUNDS', 3), settings.number('SECONDS', 3)];
 const minutes = settings.whole('MINUTES', 120);
 const folder = settings.text('PLOTS') || 'docs/plots';
+if (spawnSync('gnuplot', ['--version']).error) {
+  settings.refuse("gnuplot is not installed: run 'make bench-deps'");
+}
 settings.endIfFaulty('bench-scaling');
 const contenders = installedOf(chosen);
 
@@ -81,8 +84,6 @@ await play((120 * rounds + 2 * minutes) * 60_000, async (scene) => {
   const { reporter } = scene;
   reporter.title('How Quorate and its peers scale');
   introduce(chosen, reporter);
-  // Fails now, and not after hours, if gnuplot is missing.
-  execFileSync('gnuplot', ['--version']);
   mkdirSync(folder, { recursive: true });
   let failures = 0;
   for (const name of names) {
