@@ -7,18 +7,21 @@ import { writeFileSync } from 'node:fs';
 import { freePort } from '../process/free-port.js';
 import type { Check } from './stage.js';
 
+/** Not 127.0.0.1: there `freePort` holds the UDP port. */
+const listenHost = '127.0.0.2';
+
 /** See the head of the file. */
 export const coredns: Check = {
   needs: ['coredns'],
   run: async (stage) => {
     const port = await freePort();
     const endpoints = stage.addresses.map((address) => `http://${address}`).join(' ');
-    const zone = `test.:${port} {\n bind 127.0.0.1\n etcd {\n endpoint ${endpoints}\n }\n}\n`;
+    const zone = `test.:${port} {\n bind ${listenHost}\n etcd {\n endpoint ${endpoints}\n }\n}\n`;
     writeFileSync(stage.path('Corefile'), zone);
     stage.start('coredns', ['coredns']);
     const client = await stage.servers.client();
     const resolver = new Resolver({ timeout: 1000, tries: 1 });
-    resolver.setServers([`127.0.0.1:${port}`]);
+    resolver.setServers([`${listenHost}:${port}`]);
     const point = async (host: string): Promise<void> => {
       await client.put('/skydns/test/db', JSON.stringify({ host }));
       await stage.until(host, async () => (await resolver.resolve4('db.test')).join() === host);
