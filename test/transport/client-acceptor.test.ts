@@ -3,8 +3,9 @@
  * only the shared key is accepted, on both sides.
  */
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
+import { connect, Socket } from 'node:net';
 import * as tls from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -17,6 +18,7 @@ import {
 import { FairQueue } from '../../src/transport/clients/fair-queue.js';
 import { type Protocol, protocolOf } from '../../src/transport/clients/new-connection.js';
 import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
+import { freePort } from '../process/free-port.js';
 import { rejection } from './contract-world.js';
 import { besiege, type Server, startServer } from './hostile-world.js';
 import { realClock, within } from './transport-world.js';
@@ -126,6 +128,37 @@ test('where sockets are few, connections that only wait do not keep a server out
   } finally {
     for (const socket of silent) socket.destroy();
     await within(Promise.all([other.transport.stop(), server.transport.stop()]), 'stop');
+  }
+});
+
+/** Node.js cannot read the option from the kernel, but it remembers what it has set. */
+function hasNoDelay(socket: object): unknown {
+  const key = Object.getOwnPropertySymbols(socket).find((one) => one.description === 'kSetNoDelay');
+  return key && Reflect.get(socket, key);
+}
+
+test("Nagle's algorithm is off at the client, at the server, and on a further port", async () => {
+  const further = { host: '127.0.0.1', port: await freePort() };
+  const server = await startServer('server', { httpListen: [further] });
+  const dialer = createClientDialer({}, { clock: realClock });
+  const sockets: object[] = [];
+  const accepted = (message: unknown) => sockets.push((message as { socket: Socket }).socket);
+  subscribe('net.server.socket', accepted);
+  const { prototype } = tls.TLSSocket;
+  prototype.connect = function (this: tls.TLSSocket, ...args: unknown[]) {
+    sockets.push(this);
+    return Reflect.apply(Socket.prototype.connect, this, args);
+  };
+  try {
+    await dialer.dial(`localhost:${portOf(server)}`, AbortSignal.timeout(5000));
+    const other = connect(further).end('no protocol').resume();
+    await within(once(other, 'close'), 'the end of the other connection');
+    assert.equal(sockets.map(hasNoDelay), [true, true, true]);
+  } finally {
+    Reflect.deleteProperty(prototype, 'connect');
+    unsubscribe('net.server.socket', accepted);
+    await dialer.stop();
+    await within(server.transport.stop(), 'stop');
   }
 });
 

@@ -137,7 +137,7 @@ export class ClientAcceptor {
 
   /** Opens a further port, for other clients. @throws QuorateError if it is not available */
   listen({ host, port }: Address): Promise<void> {
-    const listener = createListener({ pauseOnConnect: true }, (socket) => {
+    const listener = createListener({ pauseOnConnect: true, noDelay: true }, (socket) => {
       this.#onlyHttp.add(socket);
       this.connected(socket, () => socket.destroy());
     });

@@ -58,7 +58,6 @@ const stopMillisMax = 1000;
 /** Options of `net.connect`, which are missing in the types of `tls.connect`. If a name has several
  * addresses, the next one is tried after half a second. */
 const socketOptions: object = {
-  noDelay: true,
   lookup: socketLookup,
   autoSelectFamily: true,
   autoSelectFamilyAttemptTimeout: 500,
@@ -132,6 +131,8 @@ class TlsClientDialer implements ClientDialer {
     return new Promise((resolve, reject) => {
       const { secret } = this.#options;
       const socket = connect({ host, port, ...this.#encryption(host), ...socketOptions });
+      // `tls.connect` ignores the option `noDelay`. A request would wait up to 40 ms for an ACK.
+      socket.setNoDelay();
       // The process may end while the connection is open (client/connect.ts).
       socket.unref();
       const giveUp = (): void => fail(new Error('no answer in time'));
