@@ -37,12 +37,10 @@ export function plot(axes: Axes, systems: readonly string[], readings: readonly 
     const curves = systems.map((system) => curveOf(readings, system, panel));
     const figures = curves.flat().map(([, median]) => median);
     const isWide = Math.max(...figures) > 50 * Math.min(...figures);
-    const style = curves.some(({ length }) => length > 20)
-      ? '1:2 with lines'
-      : '1:2:3:4 with yerrorlines';
+    const isDense = curves.some(({ length }) => length > 20);
     const lines = systems.map((system, at) => {
-      const look = `lw 2 pt ${5 + 2 * at} ps 0.6 lc '${colours[at]}'`;
-      return `'-' using ${style} ${look} title '${system}'`;
+      const style = isDense ? '1:2 with lines' : `1:2:3:4 with yerrorlines pt ${5 + 2 * at} ps 0.6`;
+      return `'-' using ${style} lw 2 lc '${colours[at]}' title '${system}'`;
     });
     return [
       isWide ? 'set logscale y; set autoscale y' : 'unset logscale y; set yrange [0:*]',
