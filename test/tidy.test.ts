@@ -153,7 +153,7 @@ const rules: readonly Rule[] = [
     ],
     samples: [
       { path: 'src/x.ts', text: `// ${'to'.toUpperCase()}${'do'.toUpperCase()}: later\n` },
-      { path: 'test/x.test.ts', text: "  test.only('x', () => {});\n" },
+      { path: 'test/x.test.ts', text: `  test.${'ONLY'.toLowerCase()}('x', () => {});\n` },
     ],
   },
   {
