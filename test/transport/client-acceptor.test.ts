@@ -1,6 +1,6 @@
 /**
  * How a server accepts clients, over real sockets: hosts take turns, a flood keeps nobody out, and
- * only the shared key is accepted, on both sides.
+ * only the shared key is accepted, on both sides. No socket holds back small writes.
  */
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
