@@ -59,6 +59,23 @@ test('PEERS that are none are told one by one; when a right one is there it join
   }
 });
 
+test('servers that wait for each other say how to create a cluster', async () => {
+  const servers = new Servers(quick);
+  try {
+    const first = await servers.place('server1');
+    const second = await servers.place('server2');
+    const peers = [first.address, second.address];
+    first.launch({ peers, flags: quick });
+    await first.says(asking, { millis: 30_000 });
+    assert.not.match(String((await statusAt(first.address)).self.waitingFor), /--expect/);
+    second.launch({ peers, flags: quick });
+    const line = await second.says(asking, { millis: 30_000 });
+    assert.match(String(line['waitingFor']), /one server without --peers, or all .* --expect/);
+  } finally {
+    await servers.stopAll();
+  }
+});
+
 test('a peer of another cluster is told so on both sides, and neither is changed', async () => {
   const servers = new Servers(quick);
   try {

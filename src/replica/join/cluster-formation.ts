@@ -150,9 +150,16 @@ export class ClusterFormation {
     if (this.#clusterJoin === null) return null;
     if (this.#bootstrapRunner?.isActive === true) return this.#parts(this.#clusterJoin).join('; ');
     const waitingFor = this.#clusterJoin.waitingFor();
-    if (!this.#options.createsAlone) return waitingFor;
-    const create = 'to create a new one instead, start it with --leader (make: LEADER=1)';
-    return `${waitingFor}; that cluster misses this server, so it creates none; ${create}`;
+    if (this.#options.createsAlone) {
+      const create = 'to create a new one instead, start it with --leader (make: LEADER=1)';
+      return `${waitingFor}; that cluster misses this server, so it creates none; ${create}`;
+    }
+    if (!this.#clusterJoin.metWaitingPeers) return waitingFor;
+    // Servers that name only each other as peers wait forever.
+    return (
+      `${waitingFor}; if no cluster exists yet, start one server without --peers, or all of ` +
+      'them with --expect COUNT (make: PEERS, EXPECT)'
+    );
   }
 
   /** The parts of what it waits for, one line each. */

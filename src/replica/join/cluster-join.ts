@@ -140,6 +140,11 @@ export class ClusterJoin {
     return this.findings().filter((finding) => !finding.endsWith(waitsToo));
   }
 
+  /** Whether a server without a cluster answers at an address. */
+  get metWaitingPeers(): boolean {
+    return this.findings().some((finding) => finding.endsWith(waitsToo));
+  }
+
   /** Whether a server of another cluster, or another program, answers at an address. */
   get metUnknownPeers(): boolean {
     return this.#strange.size > 0;
