@@ -57,14 +57,16 @@ export const goalLoads = {
 export const otherSizes = [5, 7] as const;
 export const sizeLoads: readonly Point[] = [goalLoads.busy, goalLoads.full];
 
+/** Without a goal, but in every comparison: a steady load shows waits that a full load hides. */
+const paced = spread('append, paced', 'append', 3, { beginsPerSecond: 1000 });
+
 /** Loads on three servers. */
 const loadsOf: Readonly<Partial<Record<Part, readonly Point[]>>> = {
-  goals: Object.values(goalLoads),
+  goals: [...Object.values(goalLoads), paced],
   sizes: sizeLoads,
   writes: [
     append(16),
     append(256, { clients: 8 }),
-    spread('append, paced', 'append', 3, { beginsPerSecond: 1000 }),
     spread('append, 4 KiB', 'append', 64, { valueBytes: 4096 }),
     spread('put', 'put', 256),
     spread('put', 'put', 1000, { clients: 100 }),
