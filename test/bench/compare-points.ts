@@ -57,12 +57,15 @@ export const goalLoads = {
 export const otherSizes = [5, 7] as const;
 export const sizeLoads: readonly Point[] = [goalLoads.busy, goalLoads.full];
 
-/** Without a goal, but in every comparison: a steady load shows waits that a full load hides. */
+/**
+ * It has no goal, but a steady load shows waits that a full load hides. It runs first, so that it
+ * does not measure how a thousand clients leave.
+ */
 const paced = spread('append, paced', 'append', 3, { beginsPerSecond: 1000 });
 
 /** Loads on three servers. */
 const loadsOf: Readonly<Partial<Record<Part, readonly Point[]>>> = {
-  goals: [...Object.values(goalLoads), paced],
+  goals: [paced, ...Object.values(goalLoads)],
   sizes: sizeLoads,
   writes: [
     append(16),
