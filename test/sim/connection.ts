@@ -29,7 +29,12 @@ export type Packet =
   | { readonly kind: 'ask' | 'answer'; readonly question: number }
   /** A publication; `number` identifies it. */
   | { readonly kind: 'published'; readonly number: number; readonly content: Uint8Array }
-  | { readonly kind: 'refused'; readonly reason: string };
+  | {
+      readonly kind: 'refused';
+      readonly reason: string;
+      readonly peer: PeerId /** Of the sender, unless it has sent one before. */;
+      readonly handshake: Handshake | undefined;
+    };
 
 /** Handles the events of an end. */
 export interface EndEvents {

@@ -217,6 +217,8 @@ export class PeerEnd implements EndEvents, Claimant {
       case 'published':
         return this.#owner.published(packet.number, packet.content);
       case 'refused':
+        this.peer = packet.peer;
+        if (packet.handshake) handlers.handshakeDone(this.peer, packet.handshake, this.#path);
         handlers.refused(this.peer, this.isDialler ? this.address : null, packet.reason);
         return this.#over(`refused: ${packet.reason}`);
     }
@@ -272,7 +274,9 @@ export class PeerEnd implements EndEvents, Claimant {
       this.handshake = handshake;
       return true;
     }
-    this.#transmit({ kind: 'refused', reason });
+    // In the real transport, both sides have sent their handshake by now.
+    const own = this.#hasHandshake ? undefined : this.#handshake();
+    this.#transmit({ kind: 'refused', reason, peer: this.#owner.self, handshake: own });
     this.#over(`we refused it: ${reason}`);
     return false;
   }
