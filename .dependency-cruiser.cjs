@@ -138,7 +138,12 @@ const table = [
   {
     name: 'console',
     from: 'console/',
-    files: ['front/console/messages\\.ts', 'wire/client/client-messages\\.ts'],
+    // cluster-advice: docs/adr/0102.
+    files: [
+      'base/cluster-advice\\.ts',
+      'front/console/messages\\.ts',
+      'wire/client/client-messages\\.ts',
+    ],
     packages: ['preact', 'uplot', 'diff'],
   },
   {

@@ -3,6 +3,7 @@
  */
 
 import type { VNode } from 'preact';
+import { secondClusterWarning } from '../base/cluster-advice.js';
 import type { ClusterView } from '../front/console/messages.js';
 import type { ClusterStatus, MemberStatus, PlanReport } from '../wire/client/client-messages.js';
 import { ClusterPicture, roleOf, toneOf } from './cluster-picture.js';
@@ -118,7 +119,7 @@ function Summary({ view, plan }: { view: ClusterView; plan: PlanReport | undefin
       (line) =>
         `the leader reports: ${line.replace('is not declared dead yet', 'may still come back')}`,
     ),
-    ...status.otherClusters.map(({ server }) => `${server} is in another cluster of this name`),
+    ...status.otherClusters.map(secondClusterWarning),
   ];
   const { ageMillis = null } = status.backup ?? {};
   return (

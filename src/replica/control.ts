@@ -11,14 +11,17 @@ import type { Clock, Timer } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import type { Tombstone } from '../machine/snapshot/state-rows.js';
-import type { Missed } from '../membership/bootstrap/first-start.js';
 import type { PlanReport } from '../membership/planner/report.js';
 import { type Configuration, type Index, type MemberId, noMember } from '../raft/types.js';
 import type { PeerId, Transport } from '../transport/api/transport.js';
 import { controlBeyondHost } from '../wire/bytes/beyond-host.js';
 import type { OperatorReply, OperatorRequest } from '../wire/client/client-messages.js';
 import { decodeControl, encodeControl } from '../wire/peer/peer-codec.js';
-import type { BootstrapMessage, ControlMessage } from '../wire/peer/peer-messages.js';
+import type {
+  BootstrapMessage,
+  ControlMessage,
+  DiscoveryReply,
+} from '../wire/peer/peer-messages.js';
 import type { Outcome } from './api.js';
 import type { Refs } from './consensus/driver.js';
 import { type Member, stopping } from './member.js';
@@ -55,10 +58,13 @@ export interface ControlDeps {
   readonly bootstrap: (peer: PeerId, message: BootstrapMessage) => void;
   /** Receives the answer to this server's own join request. */
   readonly joinAnswered: (message: ControlMessage) => void;
-  /** Whether, and where, this cluster misses a server with the name of `peer`. */
-  readonly whereMissed: (member: Member, peer: PeerId) => Promise<Missed>;
-  /** Receives the answer when this server has asked that. */
-  readonly missed: (peer: PeerId, message: Extract<ControlMessage, { type: 'missed' }>) => void;
+  /** The answer for a server that looks for a cluster, and has these PEERS. */
+  readonly answerDiscovery: (
+    peer: PeerId,
+    seeds: readonly string[],
+  ) => Promise<DiscoveryReply['answer']>;
+  /** Receives the answer to this server's own query. */
+  readonly discoveryAnswered: (peer: PeerId, message: DiscoveryReply) => void;
   /** Another member reports that this server was removed by entry `index`. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
 }
@@ -67,7 +73,7 @@ type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
 type Removed = Extract<ControlMessage, { type: 'removed' }>;
 
 /** Requests that only a member can answer. */
-type Question = Extract<ControlMessage, { type: AdminRequest['type'] | 'join' | 'isMissed' }>;
+type Question = Extract<ControlMessage, { type: AdminRequest['type'] | 'join' }>;
 
 interface Asked {
   readonly peer: PeerId;
@@ -123,15 +129,18 @@ export class Control {
     const message = this.#deps.peers.isOnThisHost(peer) ? said : controlBeyondHost(said);
     switch (message.type) {
       case 'join':
-      case 'isMissed':
       case 'transferLeader':
       case 'removeMember':
       case 'leave':
       case 'plan':
       case 'why':
         return this.#question(peer, message);
-      case 'missed':
-        return this.#deps.missed(peer, message);
+      case 'discoveryQuery':
+        return void this.#deps.answerDiscovery(peer, message.seeds).then((answer) => {
+          this.send(peer, { type: 'discoveryReply', ref: message.ref, answer });
+        });
+      case 'discoveryReply':
+        return this.#deps.discoveryAnswered(peer, message);
       case 'joined':
       case 'done':
       case 'planned':
@@ -153,11 +162,7 @@ export class Control {
   #question(peer: PeerId, message: Question): void {
     const { ref } = message;
     const member = this.#deps.member();
-    if (message.type === 'isMissed') {
-      const answer = (missed: Missed) => this.send(peer, { type: 'missed', ref, missed });
-      if (member === null) answer('nowhere');
-      else void this.#deps.whereMissed(member, peer).then(answer);
-    } else if (member === null) this.send(peer, { type: 'refused', ref, error: notMember });
+    if (member === null) this.send(peer, { type: 'refused', ref, error: notMember });
     else if (message.type === 'join') this.#join(member, peer, message);
     else this.#requested(member, peer, message);
   }

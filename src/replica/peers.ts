@@ -39,7 +39,7 @@ const letGoMillis = 1000;
 
 /** Version of the protocol between servers. Raise it with every change that an older server would
  * misread: servers with different versions do not connect, and say why. 1: development builds. */
-export const peerProtocol = 2;
+export const peerProtocol = 3;
 
 /** What this server's handshakes say about it. */
 export interface SelfIdentity {
@@ -227,11 +227,15 @@ export class Peers {
     if (this.#book.has(peer)) this.#located.add(peer);
   }
 
+  /** Whether the peer is a member, or a link to it is kept. */
+  isKnown(peer: PeerId): boolean {
+    return this.#members.has(peer) || this.#kept.has(peer);
+  }
+
   /** Notes addresses that mDNS found for a known peer. They are not verified, so those that the
    * peer itself sent are kept and come first. */
   learnMember(peer: PeerId, addresses: readonly string[]): void {
-    if (!this.#members.has(peer) && !this.#kept.has(peer)) return;
-    if (this.#deps.transport.isLinked(peer)) return;
+    if (!this.isKnown(peer) || this.#deps.transport.isLinked(peer)) return;
     const said = this.#located.has(peer) ? (this.#book.get(peer) ?? []) : [];
     this.#note(peer, addressList([...new Set([...said, ...addresses])]));
   }

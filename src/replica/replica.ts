@@ -46,8 +46,8 @@ import { CloneAlarm } from './health/clone-alarm.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
 import { ClusterFormation, type NewPlace } from './join/cluster-formation.js';
-import { LostMembers } from './join/lost-members.js';
-import { PeerRediscovery } from './join/peer-rediscovery.js';
+import { PeerSearch } from './join/peer-search.js';
+import { VoteReport } from './join/vote-report.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
 import { Operator } from './operator.js';
@@ -68,8 +68,10 @@ export interface ReplicaOptions {
   readonly book: readonly PeerAddresses[];
   /** The servers with which to create a cluster. @default it creates none with others */
   readonly bootstrap?: BootstrapPlan;
-  /** Whether it may create a cluster alone, unless an existing one misses it. @default false */
+  /** Whether it may create a cluster alone, unless it finds one to join. @default false */
   readonly createsAlone?: boolean;
+  /** Whether the transport searches the local network. @default false */
+  readonly usesMdns?: boolean;
   /** A random id of this process. @default not reported */
   readonly run?: string;
   readonly gossip?: Partial<GossipOptions>;
@@ -93,7 +95,7 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters'> {
   /** See `SelfReport`. */
   readonly backupAt?: (() => number) | undefined;
   /** No seed is in a cluster (repeated after every round, while joining). Or this server may create
-   * one alone, and no cluster misses it. */
+   * one alone, and has found none to join. */
   readonly foundNone: () => void;
   /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
    * it may set its data aside and join again as a new member. */
@@ -124,14 +126,14 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly #others: OtherClusters;
   readonly #gossip: Gossip;
   readonly #control: Control;
-  readonly #peerRediscovery: PeerRediscovery;
-  readonly #lost: LostMembers;
+  readonly #search: PeerSearch;
   readonly #operator: Operator;
   readonly #leaders: LeaderTracker;
   readonly #report: SelfReport;
   readonly #reads: LocalReads;
   readonly #news: ChangeNotifier;
   readonly #clones: CloneAlarm;
+  readonly #votes: VoteReport;
   /** Remains when this server is a member, to answer founding members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
   /** Null once this server is a member. */
@@ -153,19 +155,23 @@ export class Replica implements ReplicaApi, UsageSource {
     this.#peers = new Peers(self, options.book, { transport, clock, log, save });
     const peers = this.#peers;
     const reported = { ...self, zone: options.zone ?? null };
-    this.#others = new OtherClusters({ clock, self: () => peers.self });
+    this.#others = new OtherClusters({ clock, log, self: () => peers.self });
     const world = { ...deps, ...deps.gossip, peers, others: this.#others };
     this.#gossip = new Gossip(options.gossip ?? {}, reported, world);
     const gossip = this.#gossip;
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
-    this.#peerRediscovery = new PeerRediscovery(options.seeds, {
-      transport,
-      peers,
+    const { seeds } = options;
+    const others = this.#others;
+    this.#search = new PeerSearch({
       clock,
       log,
+      transport,
+      peers,
+      gossip,
+      others,
+      seeds,
       ownKeyAt,
     });
-    this.#lost = new LostMembers({ clock, transport, peers, gossip, seeds: options.seeds });
     this.#control = this.#makeControl();
     this.#leaders = new LeaderTracker(deps);
     this.#clones = new CloneAlarm({
@@ -190,6 +196,7 @@ export class Replica implements ReplicaApi, UsageSource {
     this.#news = new ChangeNotifier({ clock, serving });
     const status = (): ClusterStatus => this.status();
     this.#operator = new Operator({ control: this.#control, member, status });
+    this.#votes = new VoteReport(log, status);
   }
 
   /** All parts, in the order in which they receive link events. They stop in reverse order. */
@@ -202,7 +209,7 @@ export class Replica implements ReplicaApi, UsageSource {
       this.#gossip,
       this.#report,
       this.#control,
-      this.#peerRediscovery,
+      this.#search,
       this.#bootstrapRunner,
       this.#formation,
     ];
@@ -263,16 +270,16 @@ export class Replica implements ReplicaApi, UsageSource {
       peers: this.#peers,
       send: (peer, message) => this.#control.send(peer, message),
       hasPeers: seeds.length > 0,
-      discovered: (peer, addresses) => this.#formation?.heardOf(peer, addresses),
+      discovered: (addresses) => this.#formation?.heardOf(addresses),
       changed: () => this.#formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),
     });
   }
 
   #makeFormation(): ClusterFormation {
-    const { seeds, createsAlone = false } = this.#options;
+    const { seeds, createsAlone = false, usesMdns = false } = this.#options;
     return new ClusterFormation(
-      { seeds, createsAlone },
+      { seeds, createsAlone, usesMdns },
       {
         ...this.#deps,
         bootstrapRunner: this.#bootstrapRunner,
@@ -294,8 +301,11 @@ export class Replica implements ReplicaApi, UsageSource {
       bootstrap: (peer, message) =>
         (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
       joinAnswered: (message) => this.#formation?.joinAnswered(message),
-      whereMissed: (member, peer) => this.#lost.whereMissed(member, peer),
-      missed: (peer, message) => this.#formation?.missed(peer, message),
+      answerDiscovery: async (peer, seeds) => {
+        if (this.#member === null) return this.#formation?.state ?? 'waiting';
+        return this.#search.relationTo(this.#member, peer, seeds);
+      },
+      discoveryAnswered: (peer, message) => this.#formation?.discoveryAnswered(peer, message),
       removed: (index, isFree) => this.#removed(index, isFree),
     });
   }
@@ -337,19 +347,17 @@ export class Replica implements ReplicaApi, UsageSource {
       linkUp: (peer) => {
         this.#hasServed = true;
         for (const part of this.#parts) part.linkUp?.(peer);
-        this.#dialBack(peer);
       },
       linkDown: (peer) => {
         for (const part of this.#parts) part.linkDown?.(peer);
       },
-      refused: (peer, address, reason) => this.#peers.refusedBy(peer, address, reason),
+      refused: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
       cloned: (peer, notice) => this.#clones.cloned(peer, notice),
       frames: (peer, channel, frames) => this.#frames(peer, channel, frames),
       published: (bytes) => this.#gossip.published(bytes),
       discovered: (peer, addresses) => {
         if (peer === this.#deps.transport.self) return addresses.forEach(this.#ownKeyAt, this);
-        if (this.#formation !== null) this.#formation.discovered(peer, addresses);
-        else this.#peers.learnMember(peer, addresses);
+        (this.#formation ?? this.#search).discovered(peer, addresses);
       },
       client: (stream) => this.#deps.client(stream),
     };
@@ -357,27 +365,18 @@ export class Replica implements ReplicaApi, UsageSource {
 
   #handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null {
     const reason = this.#peers.handshakeDone(peer, handshake, path);
-    this.#others.met(peer, handshake);
-    if (reason !== null && this.#peers.isNews(peer, reason)) {
-      this.#deps.log.warn({ server: handshake.name, peer, reason }, 'handshake rejected');
-    }
+    if (reason !== null) this.#search.rejected(peer, handshake, reason);
     // The first handshake of a link precedes `linkUp`, which handles it.
     if (reason !== null || !this.#deps.transport.isLinked(peer)) return reason;
     this.#formation?.seen(peer, handshake);
     this.#control.handshakeRepeated(peer);
-    this.#dialBack(peer);
+    this.#search.linkUp(peer);
     return null;
   }
 
   #ownKeyAt(address: string): void {
     const { transport, ownKeyAt } = this.#deps;
     if (!transport.addresses().includes(address)) ownKeyAt?.(address);
-  }
-
-  /** Tests whether a member can be reached at the host from which it connects. */
-  #dialBack(peer: PeerId): void {
-    for (const address of this.#peers.untriedAddresses(peer))
-      this.#peerRediscovery.askOnce(address);
   }
 
   #frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
@@ -408,9 +407,9 @@ export class Replica implements ReplicaApi, UsageSource {
       },
       campaigned: () => this.#leaders.campaigned(),
       ticked: (leader) => {
-        this.#peerRediscovery.ticked(leader !== noMember);
+        this.#search.ticked(member(), leader !== noMember);
         this.#leaders.ticked(() => member().whyNoLeader());
-        this.#lost.ticked(member());
+        if (leader !== noMember && this.#catchUp?.isDone !== false) this.#votes.ticked();
       },
       replaced: (opened) => {
         const next = this.#begin(member().place, opened);
@@ -429,6 +428,7 @@ export class Replica implements ReplicaApi, UsageSource {
 
   #configured({ place, membership }: Member, index: Index, configuration: Configuration): void {
     this.#control.configured(index);
+    this.#votes.configured();
     const joint = configuration.votersOutgoing.length > 0;
     const voters = configuration.voters.map((id) => membership.nameOf(id));
     const { log } = this.#deps;

@@ -245,6 +245,7 @@ class RunningServer implements ServerRun {
         book: folder.addresses,
         ...(former === undefined ? { bootstrap } : {}),
         createsAlone: this.#createsAlone,
+        usesMdns: config.mdns,
         run,
       },
       {
@@ -420,7 +421,7 @@ class RunningServer implements ServerRun {
     return { place, opened };
   }
 
-  /** Called when there is no cluster to join, and none has lost this server. */
+  /** Called when there is no cluster that this server may join. */
   #foundNone(): void {
     if (this.#bootstrap || this.#folder.identity.former !== undefined) return;
     if (!this.#createsAlone) {

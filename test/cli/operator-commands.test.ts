@@ -263,22 +263,25 @@ test('status fits into 80 columns, and loses nothing but addresses', async () =>
   assert.ok(text.replace(/\s+/g, ' ').includes(`ALARM ${alarm} `), text);
 });
 
-test('other clusters of this name are one line of the status, when there are any', async () => {
+test('the status warns of each other cluster of this name, and says how to move there', async () => {
   const lines = async (status: ClusterStatus): Promise<readonly string[]> =>
     (await statusText(status))
       .replace(/\n {13}/g, ' ')
       .split('\n')
-      .filter((line) => line.startsWith('same name'));
+      .filter((line) => /^WARNING|another cluster/.test(line));
   assert.equal(await lines(calm), []);
   const met = { cluster: 'c', clusterId: 'b'.repeat(64), servers: 2, seenMillis: 3000 };
   const otherClusters = [
     { ...met, server: 's\u001b', addresses: ['a:1', 'b:1'] },
     { ...met, clusterId: 'dd', server: 'x', addresses: [], seenMillis: 600_000 },
   ];
-  assert.equal(await lines({ ...calm, otherClusters }), [
-    'same name    another cluster, bbbbbbbbbbbb (s\\u001b at a:1, seen 3 s ago); ' +
-      'another cluster, dd (x, seen 10 min ago); clusters never merge',
-  ]);
+  const [verdict = '', first = '', second = ''] = await lines({ ...calm, otherClusters });
+  assert.match(verdict, /^healthy +yes, .*, but another cluster has this name$/);
+  assert.match(
+    first,
+    /^WARNING +cluster b{12} \(s\\u001b at a:1\) has the same name.* PEERS=a:1\)$/,
+  );
+  assert.match(second, /^WARNING +cluster dd \(x\) has the same name/);
 });
 
 test('zones are a column when someone has one, and part of what a watch tells', async () => {

@@ -30,6 +30,7 @@ service.addEventListener('peer', ({ detail }) => found.push(detail));
 
 const sightings = new Sightings({
   self: '',
+  addresses: () => ['10.0.0.5:5555'],
   discovered: (_, addresses) => {
     const wrong = addresses.find((address) => !parseAddress(address).ok);
     if (wrong !== undefined) throw new Error(`it would dial ${wrong}`);

@@ -216,7 +216,7 @@ export const gossipMutants: readonly Mutant[] = [
     name: 'mdns-asks-once',
     traps: [],
     file: 'src/transport/discovery/mdns.ts',
-    from: 'const againMillis: readonly number[] = [1000, 3000];',
+    from: 'const againMillis: readonly number[] = [250, 500, 750, 1000, 3000];',
     to: 'const againMillis: readonly number[] = [];',
     killer: { file: 'transport/mdns.test.ts', test: 'it asks three times in the first seconds' },
     why: 'one lost datagram keeps servers apart for ten seconds',

@@ -72,7 +72,7 @@ soak('two clusters of one name that meet tell of each other, and stay apart', as
     await two.start({ flags: ['--leader'] });
     for (const { address } of servers.all) {
       assert.equal((await statusAt(address)).otherClusters, []);
-      assert.not.match(await out(['status', '-t', address]), /same name/);
+      assert.not.match(await out(['status', '-t', address]), /WARNING/);
     }
     await two.stop();
     await two.start({ peers: [one.address] });
@@ -97,9 +97,8 @@ soak('two clusters of one name that meet tell of each other, and stay apart', as
       );
       const text = (await out(['status', '-t', asked.address])).replace(/\n {13}/g, ' ');
       const id = clusterId?.slice(0, 12);
-      const who = `${id} \\(${other.name} at ${other.address}, seen \\d+ m?s ago\\)`;
-      const line = `^same name    another cluster, ${who}; clusters never merge$`;
-      assert.match(text, new RegExp(line, 'm'));
+      const warning = `cluster ${id} (${other.name} at ${other.address}) has the same name`;
+      assert.match(text, warning);
       assert.is((await statusAt(asked.address)).members.length, 1);
     }
   } finally {

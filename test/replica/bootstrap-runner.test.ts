@@ -94,7 +94,7 @@ class Host {
     const bootstrapRunner = new BootstrapRunner(bootstrap, this.place?.clusterId ?? null, {
       ...parts,
       hasPeers: this.seeds.length > 0,
-      discovered: (peer, addresses) => this.formation?.heardOf(peer, addresses),
+      discovered: (addresses) => this.formation?.heardOf(addresses),
       changed: () => this.formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.formation?.bootstrapped(cluster),
     });
@@ -104,7 +104,7 @@ class Host {
       peers.becameMember(place.clusterId, place.memberId);
     };
     this.formation = new ClusterFormation(
-      { seeds: this.seeds, createsAlone: false },
+      { seeds: this.seeds, createsAlone: false, usesMdns: false },
       {
         ...parts,
         bootstrapRunner,

@@ -1,13 +1,12 @@
 /**
- * The second in which a server without PEERS and EXPECT looks for a cluster that misses it, over a
- * network in memory and virtual time. Members of existing clusters are puppets here: what they
- * answer is lost-members.test.ts.
+ * The second in which a server without PEERS and EXPECT looks for a cluster, over a network in
+ * memory and virtual time. Other servers are puppets here: what members answer is in
+ * lost-members.test.ts, and how real servers get along is in sim/discovery.test.ts.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import type { Missed } from '../../src/membership/bootstrap/first-start.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import {
   ClusterFormation,
@@ -16,7 +15,7 @@ import {
 import { Peers } from '../../src/replica/peers.js';
 import type { Transport } from '../../src/transport/api/transport.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/peer-codec.js';
-import type { ControlMessage } from '../../src/wire/peer/peer-messages.js';
+import type { ControlMessage, DiscoveryReply } from '../../src/wire/peer/peer-messages.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { MemoryNetwork } from '../transport/memory-transport.js';
@@ -34,12 +33,12 @@ class Stage {
   joiningServer: ClusterFormation | null = null;
 
   /** Starts the server. */
-  async start(): Promise<void> {
+  async start(usesMdns = true): Promise<void> {
     const { clock, log, network } = this;
     const transport = network.createTransport('new', 's1:1');
     const self = { ...handshake, machineVersion: 1 };
     const peers = new Peers(self, [], { transport, clock, log, save: () => {} });
-    const joiningServer = new ClusterFormation({ seeds: [], createsAlone: true }, {
+    const joiningServer = new ClusterFormation({ seeds: [], createsAlone: true, usesMdns }, {
       transport,
       foundingMember: null,
       peers,
@@ -65,25 +64,36 @@ class Stage {
       discovered: (peer, addresses) => joiningServer.discovered(peer, addresses),
       frames: (peer, _channel, frames) => {
         for (const message of frames.map(decodeControl)) {
-          if (message.type === 'missed') joiningServer.missed(peer, message);
+          if (message.type === 'discoveryReply') joiningServer.discoveryAnswered(peer, message);
         }
       },
     });
     joiningServer.start();
   }
 
-  /** Adds a member of a cluster. Null: it never answers. */
-  async member(name: string, clusterId: string, missed: Missed | null): Promise<Transport> {
-    const transport = this.network.createTransport(name, `${name}:1`);
+  /** Adds a member of a cluster, or a server without one. @param says null: it never answers */
+  async member(
+    name: string,
+    clusterId: string | null,
+    says: DiscoveryReply['answer'] | null,
+    key = name,
+  ): Promise<Transport> {
+    const transport = this.network.createTransport(key, `${key}:1`);
     const answer = (peer: string, message: ControlMessage): void => {
       if (message.type === 'join') this.asked.push(name);
-      if (message.type !== 'isMissed' || missed === null) return;
-      const reply = encodeControl({ type: 'missed', ref: message.ref, missed });
+      if (message.type !== 'discoveryQuery' || says === null) return;
+      const reply = encodeControl({ type: 'discoveryReply', ref: message.ref, answer: says });
       transport.send(peer, 'control', [reply]);
     };
     await transport.start({
       ...deaf,
-      handshake: () => ({ ...handshake, name, clusterId, memberId: 2, addresses: [`${name}:1`] }),
+      handshake: () => ({
+        ...handshake,
+        name,
+        clusterId,
+        memberId: clusterId === null ? null : 2,
+        addresses: [`${key}:1`],
+      }),
       frames: (peer, _channel, frames) => {
         for (const frame of frames) answer(peer, decodeControl(frame));
       },
@@ -104,7 +114,7 @@ test('alone it creates a cluster after about a second', async () => {
 test('a member that finds it within that second, and misses it, takes it in', async () => {
   const stage = new Stage();
   await stage.start();
-  const member = await stage.member('m1', 'c1', 'here');
+  const member = await stage.member('m1', 'c1', 'missedHere');
   await stage.clock.pass(900);
   member.keep('new', ['s1:1']);
   await stage.clock.pass(1000);
@@ -115,32 +125,72 @@ test('a member that finds it within that second, and misses it, takes it in', as
   assert.is(stage.createdAt, null);
 });
 
-test('neighbours that mDNS finds cost no link for long, and are named in the log', async () => {
+const second = 'creating a second cluster of this name instead of joining the first';
+const rows = [
+  [
+    'it joins the one cluster that mDNS finds',
+    true,
+    'nameFree',
+    'joining the cluster that mDNS found',
+  ],
+  ['it stays out of a cluster that has its name, and warns', true, 'nameTaken', second],
+  ['without mDNS it stays out of a cluster that dials it', false, 'nameFree', second],
+] as const;
+
+for (const [what, usesMdns, relation, line] of rows) {
+  test(what, async () => {
+    const stage = new Stage();
+    await stage.start(usesMdns);
+    const member = await stage.member('ann', 'c1', relation);
+    if (usesMdns) stage.joiningServer?.discovered('ann', ['ann:1']);
+    else member.keep('new', ['s1:1']);
+    await stage.clock.pass(2000);
+    assert.equal(
+      [stage.createdAt !== null, stage.asked],
+      line === second ? [true, []] : [false, ['ann']],
+    );
+    assert.ok(stage.log.events.includes(line), stage.log.events.join('\n'));
+  });
+}
+
+test('a server that never answers delays a new cluster by a few seconds only', async () => {
   const stage = new Stage();
   await stage.start();
-  const member = await stage.member('ann', 'c1', 'nowhere');
-  stage.joiningServer?.discovered('ann', ['ann:1']);
-  await stage.clock.pass(2000);
+  stage.joiningServer?.discovered('of another secret', ['ann:1']);
+  await stage.clock.pass(3000);
+  assert.is(stage.joiningServer?.state, 'searching');
+  await stage.clock.pass(1000);
   assert.ok(stage.createdAt !== null);
-  assert.not.ok(member.isLinked('new'), 'both sides would warn of a second cluster of one name');
-  const line = 'ignoring clusters of this name: this server does not belong to them';
-  assert.ok(stage.log.events.includes(line), stage.log.events.join('\n'));
+  assert.is(stage.joiningServer?.state, 'creating');
+});
+
+test('while a server of its name asks to join, it does not ask too', async () => {
+  const stage = new Stage();
+  await stage.start();
+  await stage.member('ann', 'c1', 'nameFree');
+  await stage.member('s1', null, 'joining', 'twin');
+  for (const peer of ['ann', 'twin']) stage.joiningServer?.discovered(peer, [`${peer}:1`]);
+  await stage.clock.pass(3000);
+  assert.equal(stage.asked, []);
 });
 
 test('missed at another address it waits, and names both commands', async () => {
   const stage = new Stage();
   await stage.start();
-  const member = await stage.member('m1', 'c1c1c1c1c1', 'elsewhere');
+  const member = await stage.member('m1', 'c1c1c1c1c1', 'missedElsewhere');
   stage.joiningServer?.discovered('m1', ['m1:1']);
   await stage.clock.pass(5000);
   const waitingFor = String(stage.joiningServer?.waitingFor());
-  assert.match(waitingFor, /cluster c1c1c1c1 \(m1 at m1:1\) misses a server named s1/);
-  assert.match(waitingFor, /join it, .*--peers m1:1 .*create a new cluster, .*--leader/);
+  assert.match(waitingFor, /a server named s1 is missed at another address/);
+  assert.match(waitingFor, /join c1c1c1c1c1 \(m1 at m1:1\): --peers m1:1 .*new cluster: --leader/);
   // That nobody claims it any more proves nothing: a person decides.
   await member.stop();
+  await stage.member('ann', 'c2', 'nameFree');
+  stage.joiningServer?.discovered('ann', ['ann:1']);
   await stage.clock.pass(60_000);
   assert.is(stage.createdAt, null);
   assert.equal(stage.asked, []);
+  assert.is(stage.joiningServer?.state, 'waiting', 'other servers must not wait for this one');
 });
 
 test('a member that is gone before it answers is looked for again', async () => {
@@ -153,7 +203,7 @@ test('a member that is gone before it answers is looked for again', async () => 
   await member.stop();
   await stage.clock.pass(600);
   assert.is(stage.createdAt, null);
-  const again = await stage.member('m1', 'c1', 'here');
+  const again = await stage.member('m1', 'c1', 'missedHere');
   again.keep('new', ['s1:1']);
   await stage.clock.pass(2000);
   assert.equal([stage.createdAt, stage.asked], [null, ['m1']]);

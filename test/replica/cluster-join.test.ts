@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { ClusterJoin } from '../../src/replica/join/cluster-join.js';
@@ -13,7 +14,8 @@ import type { Transport } from '../../src/transport/api/transport.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 
-/** Who answers where: a cluster id, null for a server in none, undefined for nobody. */
+/** Who answers where: a cluster id, null for a server in none, undefined for nobody. The id
+ * `rejects` is a server that rejects the handshake, and `hangs` an address without any answer. */
 type Answers = Readonly<Record<string, string | null | undefined>>;
 
 function world(answers: Answers) {
@@ -24,13 +26,13 @@ function world(answers: Answers) {
     self: 'me',
     keep: () => {},
     release: () => {},
-    probe: (address: string) =>
-      answers[address] === undefined
-        ? Promise.reject(new Error(`${address}: silent`))
-        : Promise.resolve({
-            peer: `peer of ${address}`,
-            handshake: { name: address, clusterId: answers[address], addresses: [] },
-          }),
+    probe: async (address: string) => {
+      const clusterId = answers[address];
+      if (clusterId === undefined) throw new Error(`${address}: silent`);
+      if (clusterId === 'rejects') throw new QuorateError('WRONG_CLUSTER', `${address}: refused`);
+      if (clusterId === 'hangs') await new Promise(() => {});
+      return { peer: `peer of ${address}`, handshake: { name: address, clusterId, addresses: [] } };
+    },
   };
   const clusterJoin = new ClusterJoin(Object.keys(answers), {
     transport: transport as unknown as Transport,
@@ -87,6 +89,47 @@ test('a member that is gone is not waited for: the next round asks again', async
   clock.pass(1000);
   await heard();
   assert.equal(asked, ['peer of a:1', 'peer of a:1']);
+});
+
+const adviceRows: readonly (readonly [what: string, other: Answers[string], isAdvised: boolean])[] =
+  [
+    ['waits too', null, true],
+    ['does not answer', undefined, true],
+    ['rejects this server', 'rejects', false],
+    ['is in a cluster', 'c1', false],
+  ];
+
+for (const [what, other, isAdvised] of adviceRows) {
+  test(`one peer waits and another ${what}: a new cluster is ${isAdvised ? '' : 'not '}advised`, async () => {
+    const { clusterJoin } = world({ 'a:1': null, 'b:1': other });
+    await heard();
+    assert.is(clusterJoin.metOnlyWaitingPeers, isAdvised);
+  });
+}
+
+test('between two clusters it asks the operator, and no member', async () => {
+  const { clusterJoin, asked } = world({ 'a:1': 'c1', 'b:1': 'c2' });
+  await heard();
+  assert.equal(asked, []);
+  assert.match(clusterJoin.question ?? '', /2 clusters.*--peers a:1 .*--peers b:1 /);
+});
+
+test('an address without any answer delays the join by half a second', async () => {
+  const { clock, asked } = world({ 'a:1': 'hangs', 'b:1': 'c1' });
+  await heard();
+  clock.pass(500);
+  await heard();
+  assert.equal(asked, ['peer of b:1']);
+});
+
+test('members are asked in turn, because one may not reach its leader', async () => {
+  const { clusterJoin, clock, asked } = world({ 'a:1': 'c1', 'b:1': 'c1' });
+  await heard();
+  clusterJoin.linkDown('peer of a:1');
+  await heard();
+  clock.pass(1000);
+  await heard();
+  assert.equal(asked, ['peer of a:1', 'peer of b:1']);
 });
 
 test.run();

@@ -55,7 +55,7 @@ export class Gossiper {
     const say = (_: LogFields, event: string): void => void this.said.push(event);
     const log: Log = { error: say, warn: say, info: say, debug: () => {} };
     const self = { clusterName: 'c', clusterId };
-    this.others = new OtherClusters({ clock: process, self: () => self });
+    this.others = new OtherClusters({ clock: process, log, self: () => self });
     this.gossip = new Gossip(
       world.options.gossip ?? {},
       {

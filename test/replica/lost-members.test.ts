@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Tombstone } from '../../src/machine/snapshot/state-rows.js';
-import type { Missed } from '../../src/membership/bootstrap/first-start.js';
+import type { ClusterRelation } from '../../src/membership/bootstrap/first-start.js';
 import type { MemberInfo } from '../../src/raft/types.js';
 import { LostMembers } from '../../src/replica/join/lost-members.js';
 import type { Member } from '../../src/replica/member.js';
@@ -51,8 +51,8 @@ class Stage {
     });
     this.#transport = real;
     const log = new EventLog();
-    const book = [{ peerId: 'old', addresses: [lostAt] }];
-    const self = { ...handshake, clusterId: 'c1', memberId: 2, machineVersion: 1 };
+    const book = [{ peerId: 'old', addresses: lostAt.split(',') }];
+    const self = { ...handshake, name: 's2', clusterId: 'c1', memberId: 2, machineVersion: 1 };
     this.#peers = new Peers(self, book, { transport, clock, log, save: () => {} });
     this.#member = {
       core: { status: () => ({ role: 'leader', configuration: { members: this.members } }) },
@@ -96,15 +96,15 @@ class Stage {
   }
 
   /** What a server at an address that asks for it is told. */
-  async whereMissed(address: string, name = 's1'): Promise<Missed> {
+  async relationTo(address: string, name = 's1', seeds: string[] = []): Promise<ClusterRelation> {
     const requester = await this.joiningServer(address, name);
     requester.keep('self', this.#transport.addresses());
     await this.clock.pass(20);
-    return this.missed(requester);
+    return this.missed(requester, seeds);
   }
 
-  missed(requester: Transport): Promise<Missed> {
-    return this.clock.until(this.lost.whereMissed(this.#member, requester.self));
+  missed(requester: Transport, seeds: string[] = []): Promise<ClusterRelation> {
+    return this.clock.until(this.lost.relationTo(this.#member, requester.self, seeds));
   }
 }
 
@@ -151,34 +151,44 @@ test('a server that lost its address too is found where PEERS lead', async () =>
   const joiningServer = await stage.joiningServer('server1.test:5555');
   await stage.pass(620);
   assert.ok(joiningServer.isLinked('self'));
-  assert.is(await stage.missed(joiningServer), 'elsewhere');
+  assert.is(await stage.missed(joiningServer), 'missedElsewhere');
 });
 
-const rows: readonly (readonly [why: string, lostAt: string, requester: string, Missed])[] = [
-  ['it answers where s1 was', '10.0.0.1:5555', '10.0.0.1:5555', 'here'],
-  ['it is at another address', '10.0.0.1:5555', '10.0.0.9:5555', 'elsewhere'],
+const rows: readonly (readonly [
+  why: string,
+  lostAt: string,
+  requester: string,
+  ClusterRelation,
+])[] = [
+  ['it answers where s1 was', '10.0.0.1:5555', '10.0.0.1:5555', 'missedHere'],
+  ['it is at another address', '10.0.0.1:5555', '10.0.0.9:5555', 'missedElsewhere'],
   [
     's1 ran on the machine of s2, and the caller does not',
     '10.0.0.2:5556',
     '10.0.0.9:5555',
-    'nowhere',
+    'nameTaken',
   ],
-  ['s1 and the caller are on the machine of s2', '10.0.0.2:5556', '10.0.0.2:5557', 'elsewhere'],
+  [
+    's1 and the caller are on the machine of s2',
+    '10.0.0.2:5556',
+    '10.0.0.2:5557',
+    'missedElsewhere',
+  ],
 ];
 
 for (const [why, lostAt, requester, missed] of rows) {
   test(`${why}: ${missed}`, async () => {
     const stage = new Stage(lostAt);
     await stage.start();
-    assert.is(await stage.whereMissed(requester), missed);
+    assert.is(await stage.relationTo(requester), missed);
   });
 }
 
 test('a server of another name is not missed, nor one whose name is in use', async () => {
   const stage = new Stage();
   await stage.start();
-  assert.is(await stage.whereMissed('10.0.0.1:5555', 's3'), 'nowhere');
-  assert.is(await stage.whereMissed('10.0.0.2:5557', 's2'), 'nowhere');
+  assert.is(await stage.relationTo('10.0.0.1:5555', 's3'), 'nameFree');
+  assert.is(await stage.relationTo('10.0.0.2:5557', 's2'), 'nameTaken');
 });
 
 test('anyone who was admitted and did not hear so is missed here', async () => {
@@ -186,7 +196,7 @@ test('anyone who was admitted and did not hear so is missed here', async () => {
   await stage.start();
   const peerId = 'new at 10.0.0.9:5555';
   stage.members = [...stage.members, { id: 7, peerId, incarnation: 'c', name: 's1' }];
-  assert.is(await stage.whereMissed('10.0.0.9:5555'), 'here');
+  assert.is(await stage.relationTo('10.0.0.9:5555'), 'missedHere');
 });
 
 test('an evicted server is missed, one that an operator removed is not', async () => {
@@ -195,8 +205,33 @@ test('an evicted server is missed, one that an operator removed is not', async (
     await stage.start();
     stage.members = stage.members.slice(1);
     stage.tombstones = [{ id: 1, peerId: 'old', name: 's1', removedAtIndex: 9, mayRejoin }];
-    assert.is(await stage.whereMissed('10.0.0.1:5555'), mayRejoin ? 'here' : 'nowhere');
+    assert.is(await stage.relationTo('10.0.0.1:5555'), mayRejoin ? 'missedHere' : 'nameFree');
   }
 });
+
+const seedRows: readonly (readonly [
+  why: string,
+  requester: string,
+  seed: string,
+  ClusterRelation,
+])[] = [
+  ['its peer is the lost member', '10.0.0.9:5555', '10.0.0.1:5555', 'listsPeer'],
+  ['its peer is no member', '10.0.0.9:5555', '10.0.0.1:5556', 'unrelated'],
+  [
+    'its localhost is the machine of the lost member',
+    '10.0.0.1:5556',
+    '127.0.0.1:5555',
+    'listsPeer',
+  ],
+  ['its localhost is another machine', '10.0.0.9:5556', '127.0.0.1:5555', 'unrelated'],
+];
+
+for (const [why, requester, seed, relation] of seedRows) {
+  test(`${why}: ${relation}`, async () => {
+    const stage = new Stage('10.0.0.1:5555,127.0.0.1:5555');
+    await stage.start();
+    assert.is(await stage.relationTo(requester, 's3', [seed]), relation);
+  });
+}
 
 test.run();

@@ -157,7 +157,7 @@ test('a frame of another cluster is not taken, though it connected without one',
 const peerHandshakes: readonly [string, Partial<Handshake>, RegExp | null][] = [
   ['a member', {}, null],
   ['someone who wants to join', { clusterId: null, memberId: null, incarnation: 'new' }, null],
-  ['another protocol', { protocol: 1 }, /protocols differ: .+ \(version .+ uses 2, .+ uses 1; /],
+  ['another protocol', { protocol: 1 }, /protocols differ: .+ \(version .+ uses \d+, .+ uses 1; /],
   ['another name', { clusterName: 'test' }, /the clusters differ: "main" and "test"/],
   ['another cluster of this name', { clusterId: 'c2' }, /they never merge/],
   ['trap 23: a wiped server', { incarnation: 'wiped' }, /has another data folder/],

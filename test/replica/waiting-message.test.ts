@@ -91,22 +91,25 @@ test('a newcomer whose address answers now this, now that, says so every ten sec
   const clock = new HandClock();
   const said: number[] = [];
   let asked = 0;
-  const joiningServer = new ClusterFormation({ seeds: ['a:1'], createsAlone: false }, {
-    clock,
-    foundingMember: null,
-    log: {
-      warn: () => void said.push(clock.monotonicMillis()),
-      info: () => {},
-    } as unknown as Log,
-    refs: new Refs(new Rng(1)),
-    transport: {
-      probe: () => {
-        asked += 1;
-        return Promise.reject(new Error(asked % 2 === 0 ? 'a:1: silent' : 'a:1: closed'));
+  const joiningServer = new ClusterFormation(
+    { seeds: ['a:1'], createsAlone: false, usesMdns: false },
+    {
+      clock,
+      foundingMember: null,
+      log: {
+        warn: () => void said.push(clock.monotonicMillis()),
+        info: () => {},
+      } as unknown as Log,
+      refs: new Refs(new Rng(1)),
+      transport: {
+        probe: () => {
+          asked += 1;
+          return Promise.reject(new Error(asked % 2 === 0 ? 'a:1: silent' : 'a:1: closed'));
+        },
       },
-    },
-    foundNone: () => {},
-  } as unknown as ClusterFormationDeps);
+      foundNone: () => {},
+    } as unknown as ClusterFormationDeps,
+  );
   joiningServer.start();
   for (let i = 0; i < 600; i++) {
     await new Promise((resolve) => setImmediate(resolve));

@@ -210,6 +210,7 @@ export class SimServer {
         book,
         ...this.#bootstrapPlan(signed),
         createsAlone: this.#plan.looksFirst && signed === null,
+        usesMdns: this.#plan.hasMdns === true,
       },
       {
         clock,

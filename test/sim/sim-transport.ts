@@ -28,7 +28,8 @@ const redialMillisMax = 5000;
 const retireMillis = 2000;
 
 /** Times of the mDNS queries after the start, milliseconds (src/transport/discovery/mdns.ts). */
-const mdnsMillis: readonly number[] = [0, 1000, 3000];
+const mdnsMillis: readonly number[] = [0, 250, 500, 750, 1000, 3000];
+const mdnsIntervalMillis = 10_000;
 
 /** Rates of loss, duplication and delay on the consensus channel, in thousandths; queue limits. */
 export interface TransportHabits {
@@ -121,6 +122,11 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     for (const millis of mdnsMillis) {
       this.process.after(millis, () => this.network.announce(this));
     }
+    const again = (): void => {
+      this.network.announce(this);
+      this.process.after(mdnsIntervalMillis, again);
+    };
+    this.process.after(mdnsIntervalMillis, again);
   }
 
   found(peer: PeerId, address: string): void {
@@ -195,6 +201,10 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
         end.shakeHands();
       });
     });
+  }
+
+  async resolve(address: string): Promise<readonly string[]> {
+    return [address];
   }
 
   isLinked(peer: PeerId): boolean {

@@ -5,6 +5,8 @@
 
 import { createSocket } from 'node:dgram';
 import { networkInterfaces } from 'node:os';
+import type { PeerInfo } from '@libp2p/interface';
+import { multiaddr } from '@multiformats/multiaddr';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { generatePeerKey, peerIdOfKey } from '../../src/transport/api/peer-key.js';
@@ -13,6 +15,7 @@ import { completeOptions } from '../../src/transport/api/transport-options.js';
 import {
   askAgain,
   type LocalDiscovery,
+  Sightings,
   startDiscovery,
 } from '../../src/transport/discovery/mdns.js';
 import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
@@ -119,7 +122,10 @@ test('it asks three times in the first seconds, and no more once it is stopped',
       clock.pass(100);
     }
     // The first question is the package's own.
-    assert.equal(asked, stopMillis === 2000 ? [1000] : [1000, 3000]);
+    assert.equal(
+      asked,
+      [300, 500, 800, 1000, 3000].filter((millis) => millis <= stopMillis),
+    );
   }
 });
 
@@ -218,6 +224,24 @@ test('a server is found where its announcement came from, whatever it announces'
   } finally {
     await within(Promise.all(running.map((each) => each.stop())), 'stop');
   }
+});
+
+test('a server that listens only on loopback finds only servers of its machine', () => {
+  const found = (own: string, sender: string): boolean => {
+    let isFound = false;
+    const discovered = (): void => {
+      isFound = true;
+    };
+    const info = { id: 'other', multiaddrs: [multiaddr('/ip4/203.0.113.5/tcp/5555')] };
+    new Sightings({ self: 'me', addresses: () => [own], discovered }).saw(
+      info as unknown as PeerInfo,
+      sender,
+    );
+    return isFound;
+  };
+  assert.is(found('127.0.0.1:5555', '203.0.113.5'), false);
+  assert.is(found('127.0.0.1:5555', '127.0.0.1'), true);
+  assert.is(found('203.0.113.4:5555', '203.0.113.5'), true);
 });
 
 test('without a route for multicast, start succeeds and warns once', async () => {

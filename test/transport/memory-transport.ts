@@ -208,6 +208,10 @@ class MemoryTransport implements Transport {
     });
   }
 
+  async resolve(address: string): Promise<readonly string[]> {
+    return [address];
+  }
+
   isLinked(peer: PeerId): boolean {
     return this.#links.get(peer)?.up === true;
   }

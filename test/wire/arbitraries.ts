@@ -7,6 +7,7 @@ import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../src/base/errors.js';
 import type { Command, Reply, StreamChange } from '../../src/machine/commands/commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
+import { clusterRelations, startupStates } from '../../src/membership/bootstrap/first-start.js';
 import type { Message } from '../../src/raft/messages.js';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../src/raft/types.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
@@ -304,11 +305,15 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
     lastIndex: counter,
     peers: fc.array(peer, { maxLength: 3 }),
   }),
-  fc.record({ type: fc.constant('isMissed' as const), ref: counter }),
   fc.record({
-    type: fc.constant('missed' as const),
+    type: fc.constant('discoveryQuery' as const),
     ref: counter,
-    missed: fc.constantFrom('here' as const, 'elsewhere' as const, 'nowhere' as const),
+    seeds: fc.subarray(['10.0.0.1:5555', '[::1]:5556', 'db1.example.com:5555']),
+  }),
+  fc.record({
+    type: fc.constant('discoveryReply' as const),
+    ref: counter,
+    answer: fc.constantFrom(...clusterRelations, ...startupStates),
   }),
   fc.record({ type: fc.constant('transferLeader' as const), ref: counter, to: line }),
   fc.record({

@@ -4,6 +4,7 @@
  */
 
 import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
+import { secondClusterWarning } from '../../base/cluster-advice.js';
 import type { Client } from '../../client/client.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
 import { cut, folded } from '../text/folded.js';
@@ -12,7 +13,6 @@ import { table } from '../text/table.js';
 
 type Status = Awaited<ReturnType<Client['status']>>;
 type Member = Status['members'][number];
-type OtherCluster = Status['otherClusters'][number];
 
 /** Larger clock differences are shown, milliseconds. The servers also warn about them. */
 const clockOffsetShownMillis = 1000;
@@ -73,8 +73,9 @@ export async function statusText(status: Status): Promise<string> {
   if (status.backup !== undefined) rows.push(['last backup', backupText(status.backup)]);
   const waitsFor = status.machine?.waitsFor ?? null;
   if (waitsFor !== null) rows.push(['upgrade', printable(waitsFor)]);
-  const others = status.otherClusters.map(otherText);
-  if (others.length > 0) rows.push(['same name', `${others.join('; ')}; clusters never merge`]);
+  for (const other of status.otherClusters) {
+    rows.push(['WARNING', printable(secondClusterWarning(other))]);
+  }
   if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
   if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
   if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);
@@ -96,7 +97,7 @@ function expiryText({ of, validUntil }: CertificateExpiry): string {
 }
 
 /** Whether everything works, and how many more failures are tolerated. */
-function verdict({ leader, members, self, faultTolerance }: Status): string {
+function verdict({ leader, members, self, faultTolerance, otherClusters }: Status): string {
   if (members.length === 0) return 'no, this server is not in a cluster yet';
   if (leader === null) return 'no, there is no leader: the cluster accepts no writes';
   const faults = members.flatMap(faultOf);
@@ -104,6 +105,7 @@ function verdict({ leader, members, self, faultTolerance }: Status): string {
     faults.push(`${printable(self.name)} needs attention (ALARM)`);
   const tolerates = `tolerates ${failures(faultTolerance)}`;
   if (faults.length > 0) return `no, ${tolerates}: ${faults.join(', ')}`;
+  if (otherClusters.length > 0) return `yes, ${tolerates}, but another cluster has this name`;
   const isSmall = members.length < serversWanted;
   return `yes, ${tolerates}${isSmall ? `: ${serversWanted} servers tolerate one` : ''}`;
 }
@@ -189,13 +191,6 @@ function clockText({ name, clockOffsetMillis }: Member): string {
   const seconds = Math.round((clockOffsetMillis ?? 0) / 1000);
   const far = ago(Math.abs(seconds) * 1000);
   return `${printable(name)} is ${far} ${seconds > 0 ? 'ahead' : 'behind'}`;
-}
-
-/** Another cluster, described by the server of it that was seen last. */
-function otherText({ clusterId, server, addresses, seenMillis }: OtherCluster): string {
-  const where = addresses[0] === undefined ? '' : ` at ${printable(addresses[0])}`;
-  const who = `${printable(server)}${where}, seen ${ago(seenMillis)} ago`;
-  return `another cluster, ${printable(clusterId.slice(0, 12))} (${who})`;
 }
 
 function noLeader({ leaderless }: Status['self']): string {

@@ -180,8 +180,9 @@ class LocalCluster {
     const name = `server${this.#addresses.indexOf(address) + 1}`;
     const peers = this.#addresses.filter((other) => other !== address);
     const args = ['--id', name, '--listen', address, '--data', path.join(this.#folder, name)];
-    if (peers.length > 0)
-      args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);
+    // Either way it joins no other cluster, not even one that had a server at this address.
+    if (peers.length === 0) args.push('--leader');
+    else args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);
     const environment = Object.entries({ QUORATE_LOG_LEVEL: 'error', ...process.env }).filter(
       ([name]) => !name.startsWith('QUORATE_') || settings.includes(name),
     );

@@ -1,18 +1,36 @@
 /**
- * Remembers other clusters with the name of this one, for operators. It learns of them by
- * handshakes, which are refused, and by records. Clusters with the same name never merge.
+ * Knows the other clusters with the name of this one, for operators. It learns of them by
+ * handshakes, which are rejected, and by records. To get a handshake, it has servers dialled that
+ * mDNS announces and that are no members. Clusters with the same name never merge.
  *
- * Invariant: it keeps only what a server proved by its key, and at most `clustersMax` clusters:
- * those that were met first, each with the server that was met last.
+ * Invariant: a cluster is listed only after one of its servers has proved its key, and only while
+ * such a server is announced or answers. At most `clustersMax` are listed: those met first.
  */
 
 import type { Clock } from '../../base/clock.js';
+import { secondClusterWarning } from '../../base/cluster-advice.js';
+import type { Log } from '../../base/log.js';
+import { TokenBucket } from '../../base/token-bucket.js';
 import type { PeerId } from '../../transport/api/transport.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 
 /** The maximum number of other clusters, and of servers counted in each. */
 const clustersMax = 8;
 const serversMax = 64;
+
+/** A cluster without a sign of life is dialled at this interval, milliseconds. It is longer than
+ * that of mDNS, whose announcements make the dial unnecessary. */
+const redialMillis = 12_000;
+
+/** After two dials without an answer, a cluster is forgotten, milliseconds. */
+const forgetMillis = 30_000;
+
+/** How often an announced server is dialled. One with another secret logs each attempt. */
+const dialsMax = 3;
+
+/** Limits of what a flood of false announcements costs: servers remembered, and dials. */
+const announcedMax = 1024;
+const dialRate = { burst: 16, perSecond: 2 };
 
 /** What a server reports about itself, in a handshake or a record. */
 export interface MetServer {
@@ -25,42 +43,90 @@ export interface MetServer {
 
 export interface OtherClustersDeps {
   readonly clock: Clock;
+  readonly log: Log;
   readonly self: () => { readonly clusterName: string; readonly clusterId: string | null };
 }
 
 interface Met {
-  readonly servers: Set<PeerId>;
+  readonly servers: Map<PeerId, MetServer>;
   last: MetServer;
   atMillis: number;
+  dialledAtMillis: number;
 }
 
 export class OtherClusters {
   readonly #deps: OtherClustersDeps;
   readonly #met = new Map<string, Met>();
+  /** How often each announced server was dialled. */
+  readonly #dials = new Map<PeerId, number>();
+  readonly #due: string[] = [];
+  readonly #budget = new TokenBucket(dialRate);
+  #budgetAtMillis = 0;
 
   constructor(deps: OtherClustersDeps) {
     this.#deps = deps;
   }
 
-  /** Adds a server that proved its key. @returns whether its cluster is new here. */
+  /** Notes a server that proved its key. @returns whether it is in another cluster of this name. */
   met(peer: PeerId, server: MetServer): boolean {
-    const { clusterName, clusterId } = this.#deps.self();
-    const isOther = server.clusterId !== null && server.clusterId !== clusterId;
-    if (server.clusterName !== clusterName || clusterId === null || !isOther) return false;
-    const atMillis = this.#deps.clock.monotonicMillis();
-    const known = this.#met.get(server.clusterId);
-    if (known === undefined) {
-      if (this.#met.size >= clustersMax) return false;
-      this.#met.set(server.clusterId, { servers: new Set([peer]), last: server, atMillis });
-      return true;
+    const { clock, log, self } = this.#deps;
+    const { clusterId, name, addresses } = server;
+    const own = self();
+    if (server.clusterName !== own.clusterName || own.clusterId === null) return false;
+    if (clusterId === null || clusterId === own.clusterId) return false;
+    const seen = { last: server, atMillis: clock.monotonicMillis() };
+    const known = this.#met.get(clusterId);
+    if (known !== undefined) {
+      Object.assign(known, seen);
+      if (known.servers.size < serversMax) known.servers.set(peer, server);
+    } else if (this.#met.size < clustersMax) {
+      this.#met.set(clusterId, { ...seen, servers: new Map([[peer, server]]), dialledAtMillis: 0 });
+      const finding = secondClusterWarning({ clusterId, server: name, addresses });
+      log.warn({ finding }, 'another cluster has this name');
     }
-    if (known.servers.size < serversMax) known.servers.add(peer);
-    known.last = server;
-    known.atMillis = atMillis;
-    return false;
+    return true;
   }
 
-  /** All clusters, in the order in which they were met. */
+  /** mDNS announced a server that is no member and has no link. */
+  announced(peer: PeerId, [address]: readonly string[]): void {
+    const known = this.#server(peer);
+    if (known !== undefined) return void this.met(peer, known);
+    const now = this.#deps.clock.monotonicMillis();
+    this.#budget.elapsed(now - this.#budgetAtMillis);
+    this.#budgetAtMillis = now;
+    const dials = this.#dials.get(peer) ?? 0;
+    if (address === undefined || dials >= dialsMax || !this.#budget.has(1)) return;
+    this.#budget.spend(1);
+    if (this.#dials.size >= announcedMax) this.#dials.clear();
+    this.#dials.set(peer, dials + 1);
+    this.#due.push(address);
+  }
+
+  /** Whether a server is known to be in another cluster. */
+  has(peer: PeerId): boolean {
+    return this.#server(peer) !== undefined;
+  }
+
+  #server(peer: PeerId): MetServer | undefined {
+    return [...this.#met.values()].find(({ servers }) => servers.has(peer))?.servers.get(peer);
+  }
+
+  /** The addresses to exchange handshakes with now. Called once a tick. */
+  takeDials(): readonly string[] {
+    for (const [clusterId, met] of this.#met) {
+      const now = this.#deps.clock.monotonicMillis();
+      if (now - met.atMillis >= forgetMillis) {
+        this.#met.delete(clusterId);
+        for (const peer of met.servers.keys()) this.#dials.delete(peer);
+      } else if (now - Math.max(met.atMillis, met.dialledAtMillis) >= redialMillis) {
+        met.dialledAtMillis = now;
+        for (const { addresses } of met.servers.values()) this.#due.push(...addresses.slice(0, 1));
+      }
+    }
+    return this.#due.splice(0);
+  }
+
+  /** All clusters, in the order in which they were met, each with the server that was met last. */
   list(): ClusterStatus['otherClusters'] {
     const now = this.#deps.clock.monotonicMillis();
     return [...this.#met].map(([clusterId, { servers, last, atMillis }]) => ({

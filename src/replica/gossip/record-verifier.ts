@@ -73,15 +73,11 @@ export class RecordVerifier {
     }
     if (verdict === 'ours') return 'ours';
     if (verdict === 'otherCluster') {
-      if (others.met(record.peerId, record)) this.#reportOfCluster(record);
+      others.met(record.peerId, record);
       return 'dropped';
     }
     table.take(signed);
     return 'entered';
-  }
-
-  #reportOfCluster({ name, clusterId, addresses }: MemberRecord): void {
-    this.#deps.log.warn({ clusterId, server: name, addresses }, 'another cluster has this name');
   }
 
   #mayCheck(): boolean {

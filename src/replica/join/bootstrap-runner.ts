@@ -74,7 +74,7 @@ export interface BootstrapRunnerDeps {
   /** This server was started with PEERS. */
   readonly hasPeers: boolean;
   /** Another founding member reported where a third one can be dialled. */
-  readonly discovered: (peer: PeerId, addresses: readonly string[]) => void;
+  readonly discovered: (addresses: readonly string[]) => void;
   /** All have signed, and the certificate is on disk. */
   readonly bootstrapped: (cluster: BootstrappedCluster) => void;
   /** `waitingFor` may have changed. */
@@ -189,7 +189,7 @@ export class BootstrapRunner {
   #heardOf(peer: PeerId, addresses: readonly string[]): void {
     const { transport, discovered } = this.#deps;
     if (!this.isActive || peer === transport.self || transport.isLinked(peer)) return;
-    discovered(peer, addresses);
+    discovered(addresses);
   }
 
   // ---- tasks ----

@@ -1,40 +1,55 @@
 /**
- * Looks for a cluster that misses this server, before the server creates one
- * (membership/bootstrap/first-start.ts). It listens for about a second: members that lost a server
- * dial its address (lost-members.ts), and mDNS finds more. Then it asks every member that it is
- * linked with.
+ * Finds out which clusters are on the network of a server that has none. It listens for about a
+ * second: mDNS finds servers, and members that lost a server dial its address (lost-members.ts).
+ * Then it asks all of them, and membership/bootstrap/first-start.ts decides from their answers.
  *
- * Invariant: if a cluster misses this server, or may miss it, the server never creates another one
- * by itself. This holds even if the members are gone a moment later.
+ * Invariant: a cluster that has answered is never forgotten. So a server that may belong to it
+ * neither creates a cluster nor joins another one while that cluster restarts.
  */
 
 import type { Clock } from '../../base/clock.js';
+import { chooseCluster } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
 import {
+  type ClusterRelation,
+  decisiveAnswer,
   type FirstStep,
+  type FoundCluster,
   firstStep,
-  type Missed,
-  type MissedAnswer,
+  type StartupState,
+  type Survey,
+  startupStates,
 } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
-import type { ControlMessage } from '../../wire/peer/peer-messages.js';
+import { formatAddress, hostOf, portOf } from '../../wire/bytes/addresses.js';
+import type { ControlMessage, DiscoveryReply } from '../../wire/peer/peer-messages.js';
 import type { Refs } from '../consensus/driver.js';
 import type { Peers } from '../peers.js';
 
 /** How long it listens: the number of steps, and milliseconds per step. A pause of the process
- * counts as one step, not as the whole second. mDNS asks again after one second, because datagrams
- * are easily lost. */
+ * counts as one step, not as the whole second. mDNS repeats its query in this time, because
+ * datagrams are easily lost. */
 const steps = 12;
 const stepMillis = 100;
 
-/** How long it may take to link a server that mDNS found, milliseconds. */
-const linkMillisMax = 1000;
-
-/** How long a member may take to answer, milliseconds. It may dial addresses first. */
+/** How long a server may take to answer, milliseconds. A member may dial addresses first. */
 const answerMillisMax = 3000;
 
-/** After this many searches, members that do not answer no longer prevent a new cluster. */
-const looksMax = 3;
+/** A server that has not answered in this many looks in a row is no longer waited for. It is gone,
+ * or has another secret. */
+const silentLooksMax = 3;
+
+/** The most servers that are asked: limits a flood of false announcements. */
+const serversMax = 256;
+
+type Answer = DiscoveryReply['answer'];
+
+export interface ClusterDiscoveryOptions {
+  /** PEERS. If there are any, only a cluster that lists one of them is joined. */
+  readonly seeds: readonly string[];
+  /** Without mDNS, only a cluster that misses this server is joined. */
+  readonly usesMdns: boolean;
+}
 
 export interface ClusterDiscoveryDeps {
   readonly transport: Transport;
@@ -43,151 +58,205 @@ export interface ClusterDiscoveryDeps {
   readonly log: Log;
   readonly refs: Refs;
   readonly send: (peer: PeerId, message: ControlMessage) => boolean;
-  /** Called once. */
-  readonly decided: (step: Exclude<FirstStep, { kind: 'wait' }>) => void;
-  /** `waitingFor` may have changed. */
+  /** One of these two is called, once. @param addresses of the members that answered */
+  readonly join: (cluster: FoundCluster, addresses: readonly string[]) => void;
+  /** @param others clusters of the same name that this server does not join */
+  readonly create: (others: readonly FoundCluster[]) => void;
+  /** `question` may have changed. */
   readonly changed: () => void;
 }
 
-export class ClusterDiscovery {
-  readonly #deps: ClusterDiscoveryDeps;
-  /** Servers that mDNS found, and when. Null: there is nothing more to learn from this one. */
-  readonly #found = new Map<PeerId, number | null>();
-  /** Linked members of existing clusters. */
-  readonly #members = new Map<PeerId, Handshake>();
-  readonly #asked = new Map<number, { readonly peer: PeerId; end(missed: Missed | null): void }>();
-  /** Clusters that may miss this server. Empty: none was found yet. */
-  #clusters: readonly MissedAnswer[] = [];
-  /** The number of members that did not answer in the last search. */
-  #silent = 0;
-  #isStopped = false;
+interface FoundServer {
+  readonly addresses: readonly string[];
+  silentLooks: number;
+  /** Its answer, if it is a member. */
+  cluster: FoundCluster | null;
+}
 
-  constructor(deps: ClusterDiscoveryDeps) {
+/** The search of one server. */
+export class ClusterDiscovery {
+  readonly #options: ClusterDiscoveryOptions;
+  readonly #deps: ClusterDiscoveryDeps;
+  readonly #servers = new Map<PeerId, FoundServer>();
+  readonly #clusters = new Map<string, FoundCluster>();
+  readonly #asked = new Map<number, { readonly peer: PeerId; end(answer: Answer | null): void }>();
+  /** The clusters among which the operator must choose. */
+  #choices: readonly FoundCluster[] = [];
+  #phase: 'new' | 'running' | 'stopped' = 'new';
+
+  constructor(options: ClusterDiscoveryOptions, deps: ClusterDiscoveryDeps) {
+    this.#options = options;
     this.#deps = deps;
   }
 
+  /** Begins, unless it has begun before. Until then it only notes the servers that are found. */
   start(): void {
-    const { log } = this.#deps;
-    log.info({ millis: steps * stepMillis }, 'looking for a cluster that this server belongs to');
+    if (this.#phase !== 'new') return;
+    this.#phase = 'running';
+    const { transport, log } = this.#deps;
+    for (const [peer, { addresses }] of this.#servers) transport.keep(peer, addresses);
     this.#run().catch((error: unknown) => {
       log.error({ error: String(error) }, 'looking for a cluster failed');
     });
   }
 
   stop(): void {
-    this.#isStopped = true;
+    if (this.#phase === 'running') this.#forget(() => true);
+    this.#phase = 'stopped';
+    this.#choices = [];
     for (const { end } of [...this.#asked.values()]) end(null);
   }
 
-  /** One line: what it waits for. */
-  waitingFor(): string {
-    const [cluster] = this.#clusters;
-    if (cluster === undefined)
-      return 'a cluster that it belongs to; if there is none, it creates one';
+  /** What the operator must decide, one line; null: nothing. */
+  get question(): string | null {
+    const [first] = this.#choices;
+    if (first === undefined) return null;
     const { name } = this.#deps.peers.self;
-    const clusters = this.#clusters.map(({ clusterId, server, address }) => {
-      return `${clusterId.slice(0, 8)} (${server} at ${address})`;
-    });
-    const where = cluster.missed === 'here' ? 'here' : 'at another address';
-    return (
-      `a decision: cluster ${clusters.join(' and ')} misses a server named ${name} ${where}. ` +
-      `To join it, start this server with --peers ${cluster.address} (make: PEERS); to create a ` +
-      `new cluster, start it with --leader (make: LEADER=1)`
-    );
+    const why =
+      first.relation === 'missedElsewhere'
+        ? `a server named ${name} is missed at another address`
+        : `this server may belong to ${this.#choices.length} clusters`;
+    const create = 'to create a new cluster: --leader (make run-server LEADER=1)';
+    return `a decision: ${why}. ${chooseCluster(this.#choices)}; ${create}`;
   }
 
   // ---- events ----
 
-  /** mDNS found a server. */
-  discovered(peer: PeerId, addresses: readonly string[]): void {
-    if (this.#found.get(peer) === null) return;
-    if (!this.#found.has(peer)) this.#found.set(peer, this.#deps.clock.monotonicMillis());
-    this.#deps.transport.keep(peer, addresses);
-  }
-
-  /** A link is up, or its other end repeated the handshake. */
-  seen(peer: PeerId, handshake: Handshake): void {
-    if (handshake.clusterId !== null) this.#members.set(peer, handshake);
-    else if (typeof this.#found.get(peer) === 'number') {
-      // It has no cluster either.
-      this.#found.set(peer, null);
-      this.#deps.transport.hangUp(peer);
+  /** mDNS found a server, or that server opened a link. */
+  found(peer: PeerId, addresses: readonly string[]): void {
+    if (!this.#servers.has(peer)) {
+      if (this.#servers.size >= serversMax) this.#forget(isGone);
+      if (this.#servers.size >= serversMax) return;
+      this.#servers.set(peer, { addresses, silentLooks: 0, cluster: null });
     }
+    if (this.#phase === 'running') this.#deps.transport.keep(peer, addresses);
   }
 
   linkDown(peer: PeerId): void {
-    this.#members.delete(peer);
     for (const { peer: asked, end } of [...this.#asked.values()]) if (asked === peer) end(null);
   }
 
-  answered(peer: PeerId, { ref, missed }: Extract<ControlMessage, { type: 'missed' }>): void {
+  answered(peer: PeerId, { ref, answer }: DiscoveryReply): void {
     const asked = this.#asked.get(ref);
-    if (asked?.peer === peer) asked.end(missed);
+    if (asked?.peer === peer) asked.end(answer);
   }
 
   // ---- the search ----
 
   async #run(): Promise<void> {
-    for (let looks = 1; ; looks++) {
-      this.#silent = 0;
-      const step = await this.#look();
-      if (this.#isStopped) return;
-      const mayCreate = this.#clusters.length === 0 && (this.#silent === 0 || looks >= looksMax);
-      if (step.kind === 'join' || (step.kind === 'create' && mayCreate)) return this.#end(step);
-      if (step.kind === 'wait') this.#wait(step.clusters);
+    while (this.#phase === 'running') {
+      for (let step = 0; step < steps; step++) await this.#pause(stepMillis);
+      await this.#look(await this.#resolvedSeeds());
+    }
+  }
+
+  /** Asks all servers, also those that are found meanwhile, and acts on their answers. */
+  async #look(seeds: readonly string[]): Promise<void> {
+    const asked = new Set<PeerId>();
+    const others: Survey['others'][number][] = [];
+    while (this.#phase === 'running') {
+      const unasked = [...this.#servers].filter(([peer]) => !asked.has(peer));
+      if (unasked.length === 0) break;
+      const answers = unasked.map(async ([peer, server]) => {
+        asked.add(peer);
+        const other = this.#record(peer, server, await this.#ask(peer, seeds));
+        if (other !== null) others.push(other);
+      });
+      await Promise.all(answers);
+    }
+    // Nothing is awaited from here on: a server that has asked this one is among the answers.
+    if (this.#phase !== 'running') return;
+    const { peers, transport } = this.#deps;
+    const self = { name: peers.self.name, peerId: transport.self };
+    const isIncomplete = [...this.#servers.values()].some(
+      (one) => one.silentLooks > 0 && !isGone(one),
+    );
+    this.#take(firstStep({ self, clusters: [...this.#clusters.values()], others, isIncomplete }));
+  }
+
+  /** Notes the answer of a server. @returns the server, if it has no cluster either. */
+  #record(
+    peer: PeerId,
+    server: FoundServer,
+    answer: Answer | null,
+  ): Survey['others'][number] | null {
+    const { peers } = this.#deps;
+    const handshake = peers.peerHandshake(peer);
+    // A server of the same name is about to change what its cluster answers.
+    const isPending = answer === 'joining' && handshake?.name === peers.self.name;
+    if (answer === null || handshake === undefined || isPending) {
+      server.silentLooks += 1;
+      return null;
+    }
+    server.silentLooks = 0;
+    const { name, clusterId } = handshake;
+    if (isStartupState(answer)) return { name, peerId: peer, state: answer };
+    if (clusterId === null) return null;
+    const relation = answer === 'nameFree' && !this.#options.usesMdns ? 'unrelated' : answer;
+    const address = this.#addressOf(peer, handshake);
+    const cluster: FoundCluster = { clusterId, server: name, address, relation };
+    server.cluster = cluster;
+    this.#clusters.set(
+      clusterId,
+      decisiveAnswer(this.#clusters.get(clusterId) ?? cluster, cluster),
+    );
+    return null;
+  }
+
+  #take(step: FirstStep): void {
+    if (step.kind === 'join') {
+      const members = [...this.#servers.values()].flatMap(({ cluster }) => {
+        return cluster?.clusterId === step.cluster.clusterId ? [cluster.address] : [];
+      });
+      this.stop();
+      this.#deps.join(step.cluster, members);
+    } else if (step.kind === 'create' && this.#options.seeds.length === 0) {
+      this.stop();
+      this.#deps.create([...this.#clusters.values()]);
+    } else if (step.kind === 'ask' && keyOf(step.clusters) !== keyOf(this.#choices)) {
+      // Which member answered last is no reason to ask again.
+      this.#choices = step.clusters;
       this.#deps.changed();
     }
   }
 
-  /** Keeps the earlier answers if they name the same clusters: any member may have answered. */
-  #wait(clusters: readonly MissedAnswer[]): void {
-    const wordOf = (all: readonly MissedAnswer[]): string =>
-      all.map(({ clusterId, missed }) => `${clusterId} ${missed}`).join();
-    if (wordOf(clusters) !== wordOf(this.#clusters)) this.#clusters = clusters;
-  }
-
-  async #look(): Promise<FirstStep> {
-    for (let step = 0; step < steps || this.#isLinking(); step++) await this.#pause(stepMillis);
-    const answers = new Map<PeerId, MissedAnswer | null>();
-    const unasked = (): [PeerId, Handshake][] => {
-      return [...this.#members].filter(([peer]) => !answers.has(peer));
-    };
-    for (let next = unasked(); next.length > 0 && !this.#isStopped; next = unasked()) {
-      const ask = async ([peer, handshake]: [PeerId, Handshake]): Promise<void> => {
-        const { clusterId, name: server } = handshake;
-        const missed = await this.#ask(peer);
-        const address = this.#addressOf(peer, handshake);
-        if (missed === null) this.#silent += 1;
-        const answer = { clusterId: clusterId as string, server, address, missed };
-        answers.set(peer, missed === null ? null : { ...answer, missed });
-      };
-      await Promise.all(next.map(ask));
+  #forget(which: (server: FoundServer) => boolean): void {
+    const { transport, peers } = this.#deps;
+    for (const [peer, server] of this.#servers) {
+      if (!which(server)) continue;
+      this.#servers.delete(peer);
+      if (!peers.isKept(peer)) transport.release(peer);
     }
-    return firstStep([...answers.values()].filter((answer) => answer !== null));
   }
 
-  #isLinking(): boolean {
-    const { clock, transport } = this.#deps;
-    const since = clock.monotonicMillis() - linkMillisMax;
-    return [...this.#found].some(([peer, at]) => {
-      return at !== null && at > since && !transport.isLinked(peer);
-    });
-  }
-
-  /** Asks a member whether it misses this server. Null: no answer came. */
-  #ask(peer: PeerId): Promise<Missed | null> {
+  /** Asks a server. Null: there is no link, or no answer came. */
+  #ask(peer: PeerId, seeds: readonly string[]): Promise<Answer | null> {
     const { clock, refs, send } = this.#deps;
     const ref = refs.next();
     return new Promise((resolve) => {
       const timer = clock.after(answerMillisMax, () => end(null));
-      const end = (missed: Missed | null): void => {
+      const end = (answer: Answer | null): void => {
         timer.cancel();
         this.#asked.delete(ref);
-        resolve(missed);
+        resolve(answer);
       };
       this.#asked.set(ref, { peer, end });
-      if (!send(peer, { type: 'isMissed', ref })) end(null);
+      if (!send(peer, { type: 'discoveryQuery', ref, seeds })) end(null);
     });
+  }
+
+  /** PEERS as they were given and as numbers. Addresses of this machine become loopback addresses,
+   * because other machines may have the same ones (172.17.0.1). */
+  async #resolvedSeeds(): Promise<readonly string[]> {
+    const { transport } = this.#deps;
+    const { seeds } = this.#options;
+    const resolved = await Promise.all(seeds.map((seed) => transport.resolve(seed)));
+    const ownHosts = new Set(transport.addresses().map(hostOf));
+    const addresses = [...seeds, ...resolved.flat()].map((address) => {
+      if (!ownHosts.has(hostOf(address))) return address;
+      return formatAddress({ host: '127.0.0.1', port: portOf(address) });
+    });
+    return [...new Set(addresses)];
   }
 
   /** The address at which this server reaches a member, as far as known. */
@@ -200,23 +269,16 @@ export class ClusterDiscovery {
   #pause(millis: number): Promise<void> {
     return new Promise((resolve) => this.#deps.clock.after(millis, resolve));
   }
+}
 
-  #end(step: Exclude<FirstStep, { kind: 'wait' }>): void {
-    const { transport, log, decided } = this.#deps;
-    for (const peer of this.#found.keys()) transport.release(peer);
-    if (step.kind === 'create') {
-      // Otherwise both sides would warn of a second cluster with the same name.
-      for (const peer of [...this.#found.keys(), ...this.#members.keys()]) transport.hangUp(peer);
-      const clusters = step.gossipPeers.map(({ clusterId, server, address }) => {
-        return `${clusterId.slice(0, 8)} (${server} at ${address})`;
-      });
-      if (clusters.length > 0) {
-        log.info(
-          { clusters },
-          'ignoring clusters of this name: this server does not belong to them',
-        );
-      }
-    }
-    decided(step);
-  }
+function isGone({ silentLooks }: FoundServer): boolean {
+  return silentLooks >= silentLooksMax;
+}
+
+function isStartupState(answer: ClusterRelation | StartupState): answer is StartupState {
+  return startupStates.some((state) => state === answer);
+}
+
+function keyOf(clusters: readonly FoundCluster[]): string {
+  return clusters.map(({ clusterId, relation }) => `${clusterId} ${relation}`).join();
 }

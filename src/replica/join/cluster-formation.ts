@@ -1,10 +1,11 @@
 /**
  * Brings a server with an empty data folder into a cluster. The way depends on its command:
  *
- *   PEERS            it asks only these servers to admit it (ClusterJoin)
+ *   PEERS            it asks these servers to admit it (ClusterJoin). If none of them is in a
+ *                    cluster, it looks for one that lists them as members (ClusterDiscovery)
  *   EXPECT           it asks those that mDNS finds; if no cluster exists, it creates one with them
  *                    (BootstrapRunner). With PEERS it does both with these servers only
- *   neither          it creates a cluster, unless an existing one misses it (ClusterDiscovery)
+ *   neither          it joins the cluster on its network, or creates one (ClusterDiscovery)
  *
  * The first way that succeeds writes the membership to disk. Then this part ends.
  *
@@ -14,10 +15,16 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { describeCluster, joinOptions } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
+import type { FoundCluster, StartupState } from '../../membership/bootstrap/first-start.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
-import type { BootstrapMessage, ControlMessage } from '../../wire/peer/peer-messages.js';
+import type {
+  BootstrapMessage,
+  ControlMessage,
+  DiscoveryReply,
+} from '../../wire/peer/peer-messages.js';
 import type { Refs } from '../consensus/driver.js';
 import type { DataFolder, OpenedLog } from '../data-folder.js';
 import type { Peers } from '../peers.js';
@@ -39,6 +46,7 @@ export interface ClusterFormationOptions {
   readonly seeds: readonly string[];
   /** Whether it was started to create a cluster by itself. */
   readonly createsAlone: boolean;
+  readonly usesMdns: boolean;
 }
 
 export interface ClusterFormationDeps {
@@ -52,7 +60,7 @@ export interface ClusterFormationDeps {
   readonly folder: DataFolder;
   readonly send: (peer: PeerId, message: ControlMessage) => boolean;
   readonly became: (place: NewPlace) => void;
-  /** A whole round found no cluster, or no cluster misses this server. */
+  /** A whole round found no cluster, or none that this server may join. */
   readonly foundNone: () => void;
   /** A server with this server's own key answers there. */
   readonly ownKeyAt: (address: string) => void;
@@ -63,8 +71,9 @@ export interface ClusterFormationDeps {
 export class ClusterFormation {
   readonly #options: ClusterFormationOptions;
   readonly #deps: ClusterFormationDeps;
-  #clusterDiscovery: ClusterDiscovery | null = null;
+  readonly #clusterDiscovery: ClusterDiscovery;
   #clusterJoin: ClusterJoin | null = null;
+  #isStopped = false;
   /** Peers found at the addresses in PEERS, and peers that found this server by their own PEERS. */
   readonly #named = new Set<PeerId>();
   /** Whether a peer that counts (`#counts`) is in a cluster. */
@@ -75,6 +84,12 @@ export class ClusterFormation {
   constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#clusterDiscovery = new ClusterDiscovery(options, {
+      ...deps,
+      join: (cluster, addresses) => this.#joinFound(cluster, addresses),
+      create: (others) => this.#create(others),
+      changed: () => this.#say(),
+    });
   }
 
   get #bootstrapRunner(): BootstrapRunner | null {
@@ -84,23 +99,41 @@ export class ClusterFormation {
   /** Begins to look for a cluster, once the network is open. */
   start(): void {
     const { seeds, createsAlone } = this.#options;
-    if (createsAlone) return this.#lookOut();
+    if (createsAlone) {
+      this.#deps.log.info({}, 'looking for a cluster to join');
+      return this.#clusterDiscovery.start();
+    }
     this.#bootstrapRunner?.start();
     this.#join(seeds, null);
   }
 
-  #lookOut(): void {
-    const { foundNone } = this.#deps;
-    this.#clusterDiscovery = new ClusterDiscovery({
-      ...this.#deps,
-      changed: () => this.#say(),
-      decided: (step) => {
-        if (step.kind === 'create') return foundNone();
-        this.#clusterDiscovery = null;
-        this.#join(step.addresses, step.clusterId);
-      },
-    });
-    this.#clusterDiscovery.start();
+  /** The discovery has chosen a cluster. */
+  #joinFound(found: FoundCluster, addresses: readonly string[]): void {
+    const { log } = this.#deps;
+    const cluster = describeCluster(found);
+    if (found.relation === 'nameFree') {
+      const toStayApart =
+        'move the data directory away, and start with --cluster NAME or --leader ' +
+        '(make run-server CLUSTER=NAME or LEADER=1)';
+      log.info({ cluster, toStayApart }, 'joining the cluster that mDNS found');
+    } else if (found.relation === 'listsPeer') {
+      log.info({ cluster }, 'joining the cluster of the peers, which mDNS found');
+    } else log.info({ cluster }, 'joining the cluster that misses this server');
+    if (this.#clusterJoin === null) this.#join(addresses, found.clusterId);
+    else this.#clusterJoin.discovered(addresses);
+  }
+
+  /** The discovery found no cluster to join. */
+  #create(others: readonly FoundCluster[]): void {
+    const { log, peers, foundNone } = this.#deps;
+    for (const other of others) {
+      const isTaken = other.relation === 'nameTaken';
+      const reason = isTaken ? `it has a server named ${peers.self.name}` : 'mDNS is off';
+      const toJoin = `move the data directory away, and start with ${joinOptions(other, isTaken)}`;
+      const fields = { cluster: describeCluster(other), reason, toJoin };
+      log.warn(fields, 'creating a second cluster of this name instead of joining the first');
+    }
+    foundNone();
   }
 
   /** @param clusterId the only cluster to join; null: any. */
@@ -123,7 +156,9 @@ export class ClusterFormation {
       joined: (joined) => this.#joined(joined),
       foundNone: () => {
         // That the cluster is unreachable now is no reason to create another one.
-        if (clusterId === null && this.#bootstrapRunner?.mayJoin !== false) foundNone();
+        if (clusterId !== null || this.#bootstrapRunner?.mayJoin === false) return;
+        if (seeds.length > 0 && this.#options.usesMdns) this.#clusterDiscovery.start();
+        foundNone();
       },
     });
     this.#clusterJoin.start();
@@ -131,10 +166,18 @@ export class ClusterFormation {
 
   /** Stops the search: this server has a cluster, or is about to create one alone. */
   stop(): void {
-    this.#clusterDiscovery?.stop();
-    this.#clusterDiscovery = null;
+    this.#isStopped = true;
+    this.#clusterDiscovery.stop();
     this.#clusterJoin?.stop();
     this.#clusterJoin = null;
+  }
+
+  /** What this server tells another one that looks for a cluster. */
+  get state(): StartupState {
+    if (this.#isStopped) return 'creating';
+    if (!this.#options.createsAlone) return 'waiting';
+    if (this.#clusterJoin !== null) return 'joining';
+    return this.#clusterDiscovery.question === null ? 'searching' : 'waiting';
   }
 
   /** Whether it has met no cluster, and only waits for founding members that are not started yet.
@@ -146,20 +189,26 @@ export class ClusterFormation {
 
   /** One line, or null once there is nothing to wait for. */
   waitingFor(): string | null {
-    if (this.#clusterDiscovery !== null) return this.#clusterDiscovery.waitingFor();
-    if (this.#clusterJoin === null) return null;
+    if (this.#isStopped) return null;
+    if (this.#question !== null) return this.#question;
+    if (this.#clusterJoin === null) return 'a cluster to join; if there is none, it creates one';
     if (this.#bootstrapRunner?.isActive === true) return this.#parts(this.#clusterJoin).join('; ');
     const waitingFor = this.#clusterJoin.waitingFor();
     if (this.#options.createsAlone) {
       const create = 'to create a new one instead, start it with --leader (make: LEADER=1)';
-      return `${waitingFor}; that cluster misses this server, so it creates none; ${create}`;
+      return `${waitingFor}; it has found that cluster, so it creates none; ${create}`;
     }
-    if (!this.#clusterJoin.metWaitingPeers) return waitingFor;
+    if (!this.#clusterJoin.metOnlyWaitingPeers) return waitingFor;
     // Servers that name only each other as peers wait forever.
     return (
       `${waitingFor}; if no cluster exists yet, start one server without --peers, or all of ` +
       'them with --expect COUNT (make: PEERS, EXPECT)'
     );
+  }
+
+  /** What the operator must decide, one line; null: nothing. */
+  get #question(): string | null {
+    return this.#clusterJoin?.question ?? this.#clusterDiscovery.question;
   }
 
   /** The parts of what it waits for, one line each. */
@@ -169,7 +218,7 @@ export class ClusterFormation {
       // Addresses that do not answer matter only while it may join.
       return [
         bootstrapRunner.waitingFor(),
-        ...(bootstrapRunner.mayJoin ? clusterJoin.troubles() : []),
+        ...(bootstrapRunner.mayJoin ? clusterJoin.findings('waiting') : []),
       ];
     }
     const findings = clusterJoin.findings();
@@ -180,7 +229,6 @@ export class ClusterFormation {
 
   seen(peer: PeerId, handshake: Handshake | undefined): void {
     if (handshake === undefined) return;
-    this.#clusterDiscovery?.seen(peer, handshake);
     if (!this.#counts(peer)) return;
     if (handshake.clusterId !== null) this.#hasMetCluster = true;
     this.#bootstrapRunner?.seen(peer, handshake);
@@ -191,25 +239,26 @@ export class ClusterFormation {
   linkUp(peer: PeerId): void {
     const handshake = this.#deps.peers.peerHandshake(peer);
     this.seen(peer, handshake);
-    // A member that looks for its lost servers reaches this one before mDNS does.
+    // The other side may have found this server first: by mDNS, or because it misses it.
     if (handshake?.clusterId != null) this.discovered(peer, handshake.addresses);
+    else if (handshake !== undefined) this.#clusterDiscovery.found(peer, handshake.addresses);
     this.#clusterJoin?.linkUp();
   }
 
   linkDown(peer: PeerId): void {
-    this.#clusterDiscovery?.linkDown(peer);
+    this.#clusterDiscovery.linkDown(peer);
     this.#clusterJoin?.linkDown(peer);
   }
 
-  /** A server is on the network. With PEERS, only those are asked. */
+  /** A server is on the network. With PEERS, it is not asked to admit this one. */
   discovered(peer: PeerId, addresses: readonly string[]): void {
-    this.#clusterDiscovery?.discovered(peer, addresses);
-    if (this.#options.seeds.length === 0) this.#clusterJoin?.discovered(peer, addresses);
+    this.#clusterDiscovery.found(peer, addresses);
+    if (this.#options.seeds.length === 0) this.#clusterJoin?.discovered(addresses);
   }
 
   /** Another founding member reported where a third one can be dialled. */
-  heardOf(peer: PeerId, addresses: readonly string[]): void {
-    this.#clusterJoin?.discovered(peer, addresses);
+  heardOf(addresses: readonly string[]): void {
+    this.#clusterJoin?.discovered(addresses);
   }
 
   /** A message between founding members. */
@@ -243,8 +292,8 @@ export class ClusterFormation {
     this.#clusterJoin?.answered(message);
   }
 
-  missed(peer: PeerId, message: Extract<ControlMessage, { type: 'missed' }>): void {
-    this.#clusterDiscovery?.answered(peer, message);
+  discoveryAnswered(peer: PeerId, message: DiscoveryReply): void {
+    this.#clusterDiscovery.answered(peer, message);
   }
 
   // ---- ways in ----
@@ -303,7 +352,8 @@ export class ClusterFormation {
     const waitingFor = this.waitingFor();
     if (waitingFor === null) return;
     const { clock, log } = this.#deps;
-    const parts = this.#clusterJoin === null ? [waitingFor] : this.#parts(this.#clusterJoin);
+    const join = this.#question === null ? this.#clusterJoin : null;
+    const parts = join === null ? [waitingFor] : this.#parts(join);
     if (!this.#line.isDue(waitingFor, parts, clock.monotonicMillis())) return;
     if (this.#bootstrapRunner?.isActive === true)
       log.info({ waitingFor }, 'creating a cluster together with others');

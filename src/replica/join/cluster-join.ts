@@ -3,11 +3,13 @@
  * mDNS finds, and asks one server that is in a cluster to admit it. It never creates a cluster:
  * finding no server is no reason to. It repeats this until it succeeds, and logs what it waits for.
  *
- * Each round asks every address once, and the pauses between rounds grow. Promises are fast enough
- * here: a run has only a few of these messages.
+ * Each round dials every address once, and the pauses between rounds grow. If servers of several
+ * clusters answer, it asks none of them. Promises are fast enough here: a run has only a few of
+ * these messages.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import { type ClusterContact, chooseCluster } from '../../base/cluster-advice.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
@@ -26,8 +28,25 @@ const admissionMillisMax = 25_000;
 const pauseMillisMin = 200;
 const pauseMillisMax = 2000;
 
-/** Follows the name of a server that has no cluster either. */
-const waitsToo = ' has not joined a cluster yet';
+/** How long a round waits for further answers after that of the first member, milliseconds. They may
+ * show a second cluster. A silent address delays the join by no more than this. */
+const secondAnswerMillisMax = 500;
+
+/** What the last dial of an address found. */
+interface Finding {
+  /** `foreign`: another program, or a server that rejects the handshake. `waiting`: a server that
+   * has no cluster either. */
+  readonly kind: 'unreachable' | 'foreign' | 'waiting' | 'member';
+  /** One line. */
+  readonly text: string;
+}
+
+/** A server that is in a cluster. */
+interface FoundMember extends ClusterContact {
+  readonly address: string;
+  readonly peer: PeerId;
+  readonly handshake: Handshake;
+}
 
 /** The answer of a cluster that admitted this server. */
 export type Joined = Extract<ControlMessage, { type: 'joined' }>;
@@ -60,11 +79,12 @@ export interface ClusterJoinDeps {
 export class ClusterJoin {
   readonly #deps: ClusterJoinDeps;
   readonly #seeds: readonly string[];
-  readonly #discovered = new Map<string, PeerId>();
-  /** The last answer of each address, one line. */
-  readonly #findings = new Map<string, string>();
-  /** Addresses at which a server of another cluster answers, or another program. */
-  readonly #strange = new Set<string>();
+  readonly #discovered = new Set<string>();
+  readonly #findings = new Map<string, Finding>();
+  /** A member of each cluster that the last round could have asked. */
+  #clusters: readonly ClusterContact[] = [];
+  /** The number of join requests. Members are asked in turn: one may not reach its leader. */
+  #requests = 0;
   #stopped = false;
   #pauseMillis = pauseMillisMin;
   #timer: Timer | null = null;
@@ -74,8 +94,6 @@ export class ClusterJoin {
     readonly peer: PeerId;
     readonly end: (finding: string | null) => void;
   } | null = null;
-  /** Whether this round found a server in a cluster. If so, this server does not create one. */
-  #sawCluster = false;
 
   /** @param seeds addresses to ask, `host:port`. */
   constructor(seeds: readonly string[], deps: ClusterJoinDeps) {
@@ -93,9 +111,9 @@ export class ClusterJoin {
     this.#request?.end('stopped');
   }
 
-  /** mDNS found a server with our cluster's name. */
-  discovered(peer: PeerId, addresses: readonly string[]): void {
-    for (const address of addresses) this.#discovered.set(address, peer);
+  /** Adds the addresses of a server that was found on the network. */
+  discovered(addresses: readonly string[]): void {
+    for (const address of addresses) this.#discovered.add(address);
     this.#soon(0);
   }
 
@@ -130,28 +148,36 @@ export class ClusterJoin {
     return `a cluster to join (${this.findings().join('; ')})`;
   }
 
-  /** The last answer of each address, one line each. */
-  findings(): readonly string[] {
-    return [...this.#findings].map(([address, finding]) => `${address}: ${finding}`);
+  /** What the operator must decide, one line; null: nothing. */
+  get question(): string | null {
+    const { length } = this.#clusters;
+    if (length < 2) return null;
+    return `a decision: this server may belong to ${length} clusters. ${chooseCluster(this.#clusters)}`;
   }
 
-  /** The same, without servers that have no cluster either. */
-  troubles(): readonly string[] {
-    return this.findings().filter((finding) => !finding.endsWith(waitsToo));
+  /** The last answer of each address, one line each. @param except the kind to leave out */
+  findings(except?: Finding['kind']): readonly string[] {
+    return [...this.#findings]
+      .filter(([, { kind }]) => kind !== except)
+      .map(([address, { text }]) => `${address}: ${text}`);
   }
 
-  /** Whether a server without a cluster answers at an address. */
-  get metWaitingPeers(): boolean {
-    return this.findings().some((finding) => finding.endsWith(waitsToo));
+  /** Whether servers without a cluster answer, and nothing shows that a cluster exists. */
+  get metOnlyWaitingPeers(): boolean {
+    return this.#hasFound('waiting') && !this.#hasFound('member') && !this.#hasFound('foreign');
   }
 
   /** Whether a server of another cluster, or another program, answers at an address. */
   get metUnknownPeers(): boolean {
-    return this.#strange.size > 0;
+    return this.#hasFound('foreign');
+  }
+
+  #hasFound(wanted: Finding['kind']): boolean {
+    return [...this.#findings.values()].some(({ kind }) => kind === wanted);
   }
 
   #addresses(): readonly string[] {
-    return [...new Set([...this.#seeds, ...this.#discovered.keys()])];
+    return [...new Set([...this.#seeds, ...this.#discovered])];
   }
 
   #soon(afterMillis: number): void {
@@ -164,7 +190,6 @@ export class ClusterJoin {
   #round(): void {
     if (this.#stopped || this.#running) return;
     this.#running = true;
-    this.#sawCluster = false;
     this.#askAll().then(
       () => this.#roundEnded(),
       (error: unknown) => {
@@ -177,53 +202,84 @@ export class ClusterJoin {
   #roundEnded(): void {
     this.#running = false;
     if (this.#stopped) return;
-    if (!this.#sawCluster) this.#deps.foundNone();
+    if (!this.#hasFound('member')) this.#deps.foundNone();
     if (this.#stopped) return;
     this.#deps.say();
     this.#timer = this.#deps.clock.after(this.#pauseMillis, () => this.#round());
     this.#pauseMillis = Math.min(pauseMillisMax, this.#pauseMillis * 2);
   }
 
-  /** Asks all addresses at once, so that a silent one delays no other. */
+  /** Dials all addresses at once, and asks a member to admit this server. */
   async #askAll(): Promise<void> {
-    await Promise.all(
-      this.#addresses().map(async (address) => {
-        const finding = await this.#ask(address);
-        // Dial errors already begin with the address.
-        const prefix = `${address}: `;
-        const plain = finding.startsWith(prefix) ? finding.slice(prefix.length) : finding;
-        this.#findings.set(address, plain);
+    const addresses = this.#addresses();
+    const members: FoundMember[] = [];
+    let timer: Timer | undefined;
+    let stopWaiting = (): void => {};
+    const late = new Promise<void>((resolve) => {
+      stopWaiting = resolve;
+    });
+    const probes = Promise.all(
+      addresses.map(async (address) => {
+        const member = await this.#probe(address);
+        if (member === null) return;
+        members.push(member);
+        timer ??= this.#deps.clock.after(secondAnswerMillisMax, stopWaiting);
       }),
     );
+    await Promise.race([probes, late]);
+    const candidates = members.filter(({ handshake }) => this.#deps.mayAsk(handshake));
+    const isFirstContact = this.#clusters.length === 0;
+    this.#clusters = [...new Map(candidates.map((one) => [one.clusterId, one])).values()];
+    // The first answer of mDNS began this round. Those that came since may be of another cluster.
+    const isEarly = isFirstContact && this.#addresses().length > addresses.length;
+    if (this.#clusters.length === 1 && !isEarly && !this.#stopped) {
+      await this.#ask(candidates[this.#requests++ % candidates.length] as FoundMember);
+    }
+    await probes;
+    timer?.cancel();
   }
 
-  /** Asks one address. Returns what it found, one line. */
-  async #ask(address: string): Promise<string> {
+  /** Dials one address, and notes what it found. @returns the server, if it is in a cluster. */
+  async #probe(address: string): Promise<FoundMember | null> {
     const { transport, clock } = this.#deps;
     const giveUp = new AbortController();
     const timer = clock.after(probeMillisMax, () => giveUp.abort());
     try {
       const { peer, handshake } = await transport.probe(address, giveUp.signal);
-      this.#strange.delete(address);
       this.#deps.met(peer, handshake);
-      if (handshake.clusterId === null) return `${handshake.name}${waitsToo}`;
-      this.#sawCluster = true;
-      if (!this.#deps.mayAsk(handshake)) return `${handshake.name} is in a cluster`;
-      if (this.#stopped || this.#request !== null) return `${handshake.name} is in the cluster`;
-      this.#deps.log.info({ address, server: handshake.name }, 'asking to join');
-      transport.keep(peer, [address, ...handshake.addresses]);
-      const finding = await this.#askToJoin(peer);
-      if (finding !== null) transport.release(peer);
-      return finding ?? 'joined';
+      const { name: server, clusterId } = handshake;
+      if (clusterId === null) {
+        const text = `${server} has not joined a cluster yet`;
+        this.#findings.set(address, { kind: 'waiting', text });
+        return null;
+      }
+      // Why it did not admit this server says more than that it is there.
+      if (this.#findings.get(address)?.kind !== 'member') {
+        this.#findings.set(address, { kind: 'member', text: `${server} is in a cluster` });
+      }
+      return { clusterId, server, address, peer, handshake };
     } catch (error) {
-      const isStrange = error instanceof QuorateError && error.code === 'WRONG_CLUSTER';
       if (isOwnKey(error)) this.#deps.ownKeyAt(address);
-      if (isStrange) this.#strange.add(address);
-      else this.#strange.delete(address);
-      return error instanceof Error ? error.message : String(error);
+      const isForeign = error instanceof QuorateError && error.code === 'WRONG_CLUSTER';
+      const message = error instanceof Error ? error.message : String(error);
+      // Dial errors already begin with the address.
+      const prefix = `${address}: `;
+      const text = message.startsWith(prefix) ? message.slice(prefix.length) : message;
+      this.#findings.set(address, { kind: isForeign ? 'foreign' : 'unreachable', text });
+      return null;
     } finally {
       timer.cancel();
     }
+  }
+
+  async #ask({ address, server, peer, handshake }: FoundMember): Promise<void> {
+    const { transport, log } = this.#deps;
+    log.info({ address, server }, 'asking to join');
+    transport.keep(peer, [address, ...handshake.addresses]);
+    const rejection = await this.#askToJoin(peer);
+    if (rejection === null) return;
+    transport.release(peer);
+    this.#findings.set(address, { kind: 'member', text: rejection });
   }
 
   /** Asks a member to admit this server. Returns null if it did, else why not. */

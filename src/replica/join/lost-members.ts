@@ -5,15 +5,16 @@
  * for only about a second before it creates another one (cluster-discovery.ts), so the members must
  * find it in that time. They also dial their PEERS: a name there may lead to its new address.
  *
- * Members also answer such a server whether they miss it. They do not compare addresses as text,
- * because many machines have the same ones (127.0.0.1, 172.17.0.1). Instead they dial the address,
- * and the server that asked has to answer there.
+ * Members also tell a server without a cluster what their cluster has to do with it. To find out
+ * whether they miss it, they do not compare addresses as text, because many machines have the same
+ * ones (127.0.0.1, 172.17.0.1). Instead they dial the address, and the server has to answer there.
  */
 
 import type { Clock } from '../../base/clock.js';
 import type { Tombstone } from '../../machine/snapshot/state-rows.js';
-import type { Missed } from '../../membership/bootstrap/first-start.js';
+import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
 import type { PeerId, Transport } from '../../transport/api/transport.js';
+import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../wire/bytes/addresses.js';
 import type { Member } from '../member.js';
 import type { HealthSource } from '../membership/membership-runner.js';
 import type { Peers } from '../peers.js';
@@ -96,24 +97,47 @@ export class LostMembers {
     void this.#dial(next, dialMillisMax);
   }
 
-  /** Where this server's cluster misses a server with the name of `requester`, a linked server
-   * without a cluster. */
-  whereMissed(member: Seeking, requester: PeerId): Promise<Missed> {
-    const name = this.#deps.peers.peerHandshake(requester)?.name;
-    if (name === undefined) return Promise.resolve('nowhere');
+  /**
+   * What this server's cluster has to do with `requester`, a linked server without a cluster.
+   * @param seeds its PEERS. Loopback addresses stand for its machine.
+   */
+  async relationTo(
+    member: Seeking,
+    requester: PeerId,
+    seeds: readonly string[],
+  ): Promise<ClusterRelation> {
+    const { peers } = this.#deps;
+    const name = peers.peerHandshake(requester)?.name;
+    if (name === undefined) return 'unrelated';
     const { members } = member.core.status().configuration;
+    if (seeds.length > 0)
+      return this.#listsOne(members, requester, seeds) ? 'listsPeer' : 'unrelated';
     // It was admitted, but did not receive the answer.
-    if (members.some(({ peerId }) => peerId === requester)) return Promise.resolve('here');
+    if (members.some(({ peerId }) => peerId === requester)) return 'missedHere';
     const isPresent = ({ peerId }: Lost): boolean => this.#isPresent(peerId);
     const lost = [...members, ...evicted(member)].filter((one) => one.name === name);
-    if (lost.length === 0 || lost.some(isPresent)) return Promise.resolve('nowhere');
+    // The log of a new member does not name that member yet.
+    if (lost.some(isPresent) || name === peers.self.name) return 'nameTaken';
+    if (lost.length === 0) return 'nameFree';
     const addresses = [...this.#addressesOf(lost)];
-    const otherwise = this.#isElsewhere(requester, lost) ? 'elsewhere' : 'nowhere';
+    const otherwise = this.#isElsewhere(requester, lost) ? 'missedElsewhere' : 'nameTaken';
     return new Promise((resolve) => {
       const dials = addresses.map(async (address) => {
-        if ((await this.#dial(address, answerMillisMax)) === requester) resolve('here');
+        if ((await this.#dial(address, answerMillisMax)) === requester) resolve('missedHere');
       });
       void Promise.all(dials).then(() => resolve(otherwise));
+    });
+  }
+
+  /** Whether one of the requester's PEERS is the address of a member. */
+  #listsOne(members: readonly Lost[], requester: PeerId, seeds: readonly string[]): boolean {
+    const { transport, peers } = this.#deps;
+    const listed = new Set(members.flatMap(({ peerId }) => peers.addressesOf(peerId)));
+    const shared = peers.isOnThisHost(requester) ? transport.addresses() : [];
+    const itsHosts = [peers.remoteAddressOf(requester), ...shared].map(hostOf);
+    return seeds.some((seed) => {
+      if (!isLoopbackHost(hostOf(seed))) return listed.has(seed);
+      return itsHosts.some((host) => listed.has(formatAddress({ host, port: portOf(seed) })));
     });
   }
 
@@ -129,7 +153,7 @@ export class LostMembers {
     // servers of their neighbours.
     const own = new Set(transport.addresses().map(hostOf));
     const isHere = (address: string): boolean =>
-      isLoopback(hostOf(address)) || own.has(hostOf(address));
+      isLoopbackHost(hostOf(address)) || own.has(hostOf(address));
     const areOfThisMachine = lost.every(({ peerId }) => peers.addressesOf(peerId).every(isHere));
     return !areOfThisMachine || isHere(peers.remoteAddressOf(requester));
   }
@@ -185,12 +209,4 @@ function evicted({ machine, core }: Seeking): readonly Tombstone[] {
   return [...newest.values()]
     .filter(({ name, mayRejoin }) => mayRejoin && !present.has(name))
     .slice(-evictedMax);
-}
-
-function hostOf(address: string): string {
-  return address.slice(0, address.lastIndexOf(':'));
-}
-
-function isLoopback(host: string): boolean {
-  return host === '[::1]' || host === 'localhost' || host.startsWith('127.');
 }

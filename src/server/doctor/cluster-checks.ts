@@ -3,6 +3,7 @@
  * run the same version and are healthy.
  */
 
+import { secondClusterWarning } from '../../base/cluster-advice.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import { programVersion } from '../program-version.js';
 import { type Finding, finding } from './finding.js';
@@ -33,6 +34,9 @@ export function checkCluster(answers: readonly Answer[]): readonly Finding[] {
       `these servers are in different clusters (${ids}), which never merge: stop the servers of ` +
       'the wrong one, move their data folders away, and start them with --peers';
     findings.push(finding('cluster', 'problem', message));
+  }
+  for (const other of first.otherClusters) {
+    findings.push(finding('cluster', 'warning', secondClusterWarning(other)));
   }
   findings.push(checkHealth(first), checkVersionsOf(first), ...checkClocks(first));
   return findings;

@@ -145,6 +145,8 @@ export interface Transport {
     address: string,
     signal: AbortSignal,
   ): Promise<{ readonly peer: PeerId; readonly handshake: Handshake }>;
+  /** The numeric addresses that an address stands for now; none if its name does not resolve. */
+  resolve(address: string): Promise<readonly string[]>;
   isLinked(peer: PeerId): boolean;
   /** The latest round-trip time to `peer`, milliseconds; 0 without a link or a measurement. */
   roundTripMillis(peer: PeerId): number;

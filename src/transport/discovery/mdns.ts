@@ -28,8 +28,9 @@ import type { CompleteOptions } from '../api/transport-options.js';
 import { quietLogger } from '../patches/quiet-logger.js';
 
 /** Times of additional queries, milliseconds after the start. The package queries at the start and
- * then every ten seconds by default, but a datagram is easily lost. */
-const againMillis: readonly number[] = [1000, 3000];
+ * then every ten seconds by default, but a datagram is easily lost, and a server that finds nobody
+ * in its first second creates a cluster. RFC 6762 probes for a name at the same pace (8.1). */
+const againMillis: readonly number[] = [250, 500, 750, 1000, 3000];
 
 /** A peer with the same addresses is reported again after this, milliseconds. */
 const repeatMillis = 5000;
@@ -125,10 +126,10 @@ export function askAgain(clock: Clock, ask: () => void): Timer {
 
 /** The announced peers, and when they were reported. */
 export class Sightings {
-  readonly #init: Pick<LocalDiscoveryInit, 'self' | 'discovered'>;
+  readonly #init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered'>;
   readonly #reported = new Map<PeerId, { addresses: string; atMillis: number }>();
 
-  constructor(init: Pick<LocalDiscoveryInit, 'self' | 'discovered'>) {
+  constructor(init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered'>) {
     this.#init = init;
   }
 
@@ -137,6 +138,8 @@ export class Sightings {
     if (peer === this.#init.self) return;
     const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
     const isHere = own.some(({ address }) => address === sender);
+    // A server that listens only on loopback must not join a stranger on the same network.
+    if (!isHere && addressesBeyondHost(this.#init.addresses()).length === 0) return;
     const reported = info.multiaddrs.flatMap((address) => fromMultiaddr(address) ?? []);
     const addresses = sightedAddresses(reported, sender, isHere);
     if (addresses.length === 0) return;

@@ -257,6 +257,11 @@ class LibP2pTransport implements MeasuredTransport {
     return this.#probes.probe(address, signal);
   }
 
+  async resolve(address: string): Promise<readonly string[]> {
+    const targets = await resolveAddresses([address]).catch(() => []);
+    return targets.flatMap((target) => fromMultiaddr(target) ?? []);
+  }
+
   isLinked(peer: PeerId): boolean {
     return (this.#links.find(peer)?.current ?? null) !== null;
   }

@@ -9,7 +9,8 @@ import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js
 import { commandBytesMax } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
 import { reply } from '../../machine/formats.js';
-import { readAddressList, withAddressList } from '../bytes/address-list.js';
+import { clusterRelations, startupStates } from '../../membership/bootstrap/first-start.js';
+import { addressBytesMax, readAddressList, withAddressList } from '../bytes/address-list.js';
 import { ByteReader } from '../bytes/byte-reader.js';
 import { ByteWriter } from '../bytes/byte-writer.js';
 import { decodeJson, encodeJson, type JsonFields } from '../bytes/json-fields.js';
@@ -82,11 +83,14 @@ export function encodeControl(message: ControlMessage): Uint8Array {
   return encodeJson(trimmed(message), controlBytesMax, 'a control message');
 }
 
+/** The most addresses in a `discoveryQuery`. */
+const seedsMax = 64;
+
 const controlTypes = [
   'join',
   'joined',
-  'isMissed',
-  'missed',
+  'discoveryQuery',
+  'discoveryReply',
   'transferLeader',
   'removeMember',
   'leave',
@@ -112,12 +116,9 @@ export function decodeControl(bytes: Uint8Array): ControlMessage {
       return joinRequest(fields);
     case 'joined':
       return joined(fields);
-    case 'missed':
-      return {
-        type,
-        ref: fields.counter('ref'),
-        missed: fields.oneOf('missed', ['here', 'elsewhere', 'nowhere']),
-      };
+    case 'discoveryQuery':
+    case 'discoveryReply':
+      return discoveryMessage(type, fields);
     case 'transferLeader':
       return { type, ref: fields.counter('ref'), to: fields.line('to', nameBytesMax) };
     case 'removeMember':
@@ -132,7 +133,6 @@ export function decodeControl(bytes: Uint8Array): ControlMessage {
     case 'why':
       return { type, ref: fields.counter('ref'), name: fields.label('name', nameBytesMax) };
     case 'plan':
-    case 'isMissed':
       return { type, ref: fields.counter('ref') };
     case 'planned':
       return { type, ref: fields.counter('ref'), plan: planFrom(fields.object('plan')) };
@@ -188,6 +188,8 @@ function trimmed(message: ControlMessage): ControlMessage {
     case 'peers':
     case 'joined':
       return { ...message, peers: trimmedPeers(message.peers) };
+    case 'discoveryQuery':
+      return { ...message, seeds: message.seeds.slice(0, seedsMax) };
     case 'planned':
       return { ...message, plan: plainPlan(message.plan) };
     case 'explained':
@@ -219,6 +221,16 @@ function trimmedError(error: ErrorInfo): ErrorInfo {
     ...(leader === undefined ? {} : { leader: withAddressList(leader) }),
     ...(retryAfterMillis === undefined ? {} : { retryAfterMillis: Math.ceil(retryAfterMillis) }),
   };
+}
+
+function discoveryMessage(
+  type: 'discoveryQuery' | 'discoveryReply',
+  fields: JsonFields,
+): ControlMessage {
+  const ref = fields.counter('ref');
+  return type === 'discoveryQuery'
+    ? { type, ref, seeds: fields.lines('seeds', seedsMax, addressBytesMax) }
+    : { type, ref, answer: fields.oneOf('answer', [...clusterRelations, ...startupStates]) };
 }
 
 function joinRequest(fields: JsonFields): ControlMessage {

@@ -7,7 +7,7 @@
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { Missed } from '../../membership/bootstrap/first-start.js';
+import type { ClusterRelation, StartupState } from '../../membership/bootstrap/first-start.js';
 import type { Index, LogBase, MemberInfo, Term } from '../../raft/types.js';
 import type { PlanReport, WhyReport } from '../client/client-messages.js';
 
@@ -59,6 +59,13 @@ export type BootstrapMessage =
       readonly reason: string;
     };
 
+/** The answer of a member, or of a server without a cluster (membership/bootstrap/first-start.ts). */
+export interface DiscoveryReply {
+  readonly type: 'discoveryReply';
+  readonly ref: number;
+  readonly answer: ClusterRelation | StartupState;
+}
+
 /** Channel `control`. */
 export type ControlMessage =
   | BootstrapMessage
@@ -81,9 +88,10 @@ export type ControlMessage =
       readonly lastIndex: number;
       readonly peers: readonly PeerAddresses[];
     }
-  /** A server without a cluster asks a member whether its cluster misses a server of its name. */
-  | { readonly type: 'isMissed'; readonly ref: number }
-  | { readonly type: 'missed'; readonly ref: number; readonly missed: Missed }
+  /** A server without a cluster asks one that it has found. `seeds` are its PEERS; a loopback
+   * address there stands for the sender's machine. */
+  | { readonly type: 'discoveryQuery'; readonly ref: number; readonly seeds: readonly string[] }
+  | DiscoveryReply
   | { readonly type: 'transferLeader'; readonly ref: number; readonly to: string }
   /** `force`: even if only one voter is left. */
   | {

@@ -1,0 +1,44 @@
+/**
+ * What operators read when several clusters have one name. The log, `status`, `doctor` and the
+ * console use the same sentences.
+ */
+
+/** A cluster, and one of its servers. */
+export interface ClusterContact {
+  readonly clusterId: string;
+  readonly server: string;
+  /** `host:port`; undefined if the server has none that the reader could use. */
+  readonly address: string | undefined;
+}
+
+/** Names a cluster: `1f0c2a77d1e3 (server1 at 10.0.0.4:5555)`. */
+export function describeCluster({ clusterId, server, address }: ClusterContact): string {
+  return `${clusterId.slice(0, 12)} (${server}${address === undefined ? '' : ` at ${address}`})`;
+}
+
+/** The options that make a server with an empty data directory join a cluster.
+ * @param needsNewName whether a member of that cluster may have the name of the server */
+export function joinOptions({ address = 'ADDRESS' }: ClusterContact, needsNewName = false): string {
+  const [flag, variable] = needsNewName ? ['--id NEW_NAME ', 'SERVER_ID=NEW_NAME '] : ['', ''];
+  return `${flag}--peers ${address} (make run-server ${variable}PEERS=${address})`;
+}
+
+/** Says that another cluster has the name of this one, and how to move a server there. */
+export function secondClusterWarning({
+  clusterId,
+  server,
+  addresses,
+}: Omit<ClusterContact, 'address'> & { readonly addresses: readonly string[] }): string {
+  const other = { clusterId, server, address: addresses[0] };
+  return (
+    `cluster ${describeCluster(other)} has the same name, and clusters never merge. To move a ` +
+    'server there, stop it, move its data directory away, and start it with ' +
+    joinOptions(other, true)
+  );
+}
+
+/** Asks the operator to choose among clusters. */
+export function chooseCluster(clusters: readonly ClusterContact[]): string {
+  const choices = clusters.map((one) => `to join ${describeCluster(one)}: ${joinOptions(one)}`);
+  return `Start this server again; ${choices.join('; ')}`;
+}

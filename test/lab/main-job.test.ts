@@ -1,0 +1,131 @@
+/**
+ * What the README promises, with its command: five machines run `make run-server` without PEERS,
+ * find each other by mDNS, and go on writing while two servers are killed and a sixth joins.
+ *
+ *   ROUNDS=20 make test ONLY=lab/main-job
+ */
+
+// time limit: 900 s
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import * as fs from 'node:fs';
+import { promisify } from 'node:util';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
+import { inLab, type Lab } from './lab.js';
+import { assertRecords } from './lab-records.js';
+import { type LabServer, plainEnvironment, program } from './lab-server.js';
+
+const rounds = Number(process.env['ROUNDS'] ?? sample(1, 20));
+const command = { byMake: true, mdns: true } as const;
+const created = 'created a new, empty cluster';
+
+/** Starts five servers at the same moment, and waits until each says that it votes. */
+async function formCluster(lab: Lab): Promise<void> {
+  const five = lab.servers.slice(0, 5);
+  const votes = five.map((server) => {
+    const from = server.lines.length;
+    server.launch(command);
+    const line = 'this server votes; the cluster now tolerates 2 failures';
+    return server.says(line, { from, millis: 90_000 });
+  });
+  await Promise.all(votes);
+  const creators = five.filter(({ reported }) => reported.some((line) => line.includes(created)));
+  assert.is(creators.length, 1);
+}
+
+/** The first lines of this project's source: short and long, empty, and not only ASCII. */
+function sourceLines(count: number): readonly string[] {
+  const files = ['src', 'test'].flatMap((top) => {
+    const names = fs.readdirSync(top, { recursive: true, encoding: 'utf8' });
+    return names.filter((name) => name.endsWith('.ts')).map((name) => `${top}/${name}`);
+  });
+  return files.flatMap((file) => fs.readFileSync(file, 'utf8').split('\n')).slice(0, count);
+}
+
+test(
+  '100,000 lines come back once and in order, though two servers are killed and a sixth joins',
+  inLab(6, async (lab) => {
+    await formCluster(lab);
+    const lines = sourceLines(100_000);
+    assert.is(lines.length, 100_000);
+    const targets = lab.running.map(({ address }) => address).join();
+    const own = [process.execPath, program, 'append', '-c', '-', '-t', targets];
+    const [file, ...words] = lab.network.command(lab.clientHost, own);
+    const append = spawn(file as string, words, {
+      stdio: ['pipe', 'ignore', 'inherit'],
+      env: plainEnvironment(),
+    });
+    const ended = once(append, 'exit');
+    // When the pipe has taken a part, the last thousands of its lines are still on their way.
+    const write = promisify<string>(append.stdin.write.bind(append.stdin));
+    const part = (at: number): string =>
+      `${lines.slice(at * 25_000, (at + 1) * 25_000).join('\n')}\n`;
+    for (const at of [0, 1]) {
+      const leader = await lab.leader();
+      await write(part(at));
+      await leader.kill();
+    }
+    const sixth = lab.server(6);
+    const joined = sixth.says('joining the cluster that mDNS found', { millis: 60_000 });
+    sixth.launch(command);
+    await joined;
+    await write(part(2));
+    await write(part(3));
+    append.stdin.end();
+    assert.equal(await ended, [0, null]);
+    await sixth.says('caught up with the cluster', { millis: 60_000 });
+    await assertRecords(lab, lines);
+  }),
+);
+
+test(
+  `five servers that start at the same moment form one cluster, ${rounds} times`,
+  inLab(5, async (lab) => {
+    for (let round = 0; round < rounds; round++) {
+      await formCluster(lab);
+      await Promise.all(lab.servers.map((server) => server.kill()));
+      for (const server of lab.servers) server.wipe();
+    }
+  }),
+);
+
+test(
+  'a second cluster of one name is reported, and dead PEERS lead to the right one',
+  inLab(4, async (lab) => {
+    const [first, second, third, heir] = lab.servers as [
+      LabServer,
+      LabServer,
+      LabServer,
+      LabServer,
+    ];
+    await first.start(command);
+    await first.says(created);
+    await second.start(command);
+    await second.says('this server does not vote yet; the cluster now tolerates 0 failures');
+    await third.start({ mdns: true, flags: ['--leader'] });
+    for (const server of [first, second, third]) await server.says('another cluster has this name');
+    for (const name of ['status', 'doctor']) {
+      const { out } = await lab.quorate([name, '-t', first.address]);
+      assert.match(
+        out.replace(/\s+/g, ' '),
+        `(make run-server SERVER_ID=NEW_NAME PEERS=${third.address})`,
+      );
+    }
+    await heir.start(command);
+    await heir.says('not in a cluster yet; still looking');
+    assert.match(heir.tail(), 'this server may belong to 2 clusters');
+    await Promise.all([heir.kill(), second.kill()]);
+    await heir.start({ ...command, peers: [second.address] });
+    await heir.says('joined the cluster');
+    const { members } = await lab.until('three members', (status) => status.members.length === 3);
+    assert.equal(
+      members.map(({ name }) => name),
+      [first.name, second.name, heir.name],
+    );
+  }),
+);
+
+test.run();
