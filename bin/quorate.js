@@ -35,7 +35,7 @@ if (isOld) {
       const advice = isUnbuilt
         ? 'it is not built yet; run make build'
         : isMissing
-          ? 'its dependencies are not installed; run make install'
+          ? 'its dependencies are not installed; run make build'
           : error.message;
       console.error(`quorate: ${advice}`);
       process.exitCode = 1;

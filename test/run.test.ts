@@ -3,10 +3,19 @@
  * its tests, and what the runner must say.
  */
 
+// long: each case starts the runner
 // time limit: 120 s
 
 import { spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { test } from 'uvu';
@@ -29,6 +38,7 @@ function writeFiles(files: Readonly<Record<string, string>>): string {
   symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
   // Without it Node takes the files for CommonJS.
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
+  cpSync('test/requirements.ts', join(folder, 'test/requirements.ts'));
   for (const [name, text] of Object.entries(files)) {
     const path = join(folder, 'test', name);
     mkdirSync(dirname(path), { recursive: true });
@@ -79,39 +89,49 @@ const good = "test('holds', () => assert.is(1, 1));\ntest.run();\n";
 const bad = "test('breaks', () => assert.is('seen', 'wanted'));\ntest.run();\n";
 
 const rows: readonly [why: string, text: string, line: string, said: RegExp][] = [
-  ['a passing file', good, '1 passed, 0 failed', /ok {3}a\.test\.ts {2}1 passed/],
+  ['a passing file', good, '1 passed, 0 failed, 0 skipped', /ok {3}a\.test\.ts {2}1 passed/],
   [
     'a failing test, shown whole',
     good + bad,
-    '1 passed, 1 failed',
+    '1 passed, 1 failed, 0 skipped',
     /──── a\.test\.ts[\s\S]*wanted/,
   ],
-  ['no `.run()`', "test('x', () => {});\n", '0 passed, 1 failed', /has no `\.run\(\)`/],
-  ['no test', 'test.run();\n', '0 passed, 1 failed', /executed no test/],
-  ['only skipped tests', "test['skip']('x');\ntest.run();\n", '0 passed, 1 failed', /no test/],
-  ['an error on loading', `${good}throw new Error('early');\n`, '0 passed, 1 failed', /early/],
+  ['no `.run()`', "test('x', () => {});\n", '0 passed, 1 failed, 0 skipped', /has no `\.run\(\)`/],
+  ['no test', 'test.run();\n', '0 passed, 1 failed, 0 skipped', /has no test/],
+  [
+    'a skip without a reason',
+    "test['skip']('x');\ntest.run();\n",
+    '0 passed, 0 failed, 1 skipped',
+    /^ +1 {2}unknown /m,
+  ],
+  [
+    'an error on loading',
+    `${good}throw new Error('early');\n`,
+    '0 passed, 1 failed, 0 skipped',
+    /early/,
+  ],
   [
     'an exit in a test',
     "test('x', () => process.exit(0));\ntest.run();\n",
-    '0 passed, 1 failed',
+    '0 passed, 1 failed, 0 skipped',
     /Exiting early/,
   ],
   [
     'a wait that never ends',
     "test('x', () => new Promise(() => {}));\ntest.run();\n",
-    '0 passed, 1 failed',
+    '0 passed, 1 failed, 0 skipped',
     /exit code/,
   ],
   [
     'an error after the tests',
     `${good}process.on('exit', () => { process.exitCode = 3; });\n`,
-    '1 passed, 1 failed',
+    '1 passed, 1 failed, 0 skipped',
     /exit code 3/,
   ],
   [
     'a kill by signal',
     "test('x', () => process.kill(process.pid, 'SIGKILL'));\ntest.run();\n",
-    '0 passed, 1 failed',
+    '0 passed, 1 failed, 0 skipped',
     /ended by SIGKILL/,
   ],
 ];
@@ -120,7 +140,7 @@ for (const [why, text, line, said] of rows) {
   test(`the runner checks ${why}`, async () => {
     const { code, output, lastLine } = await run({ 'a.test.ts': text });
     assert.is(lastLine, line);
-    assert.is(code, line.endsWith(' 0 failed') ? 0 : 1);
+    assert.is(code, line.includes(' 0 failed') ? 0 : 1);
     assert.match(output, said);
   });
 }
@@ -130,7 +150,7 @@ test('a file that hangs is ended at its own limit, with the processes it started
   const hang = `// time limit: 4 s\ntest('x', async () => {${leaveChild}${wait}});\ntest.run();\n`;
   const begin = performance.now();
   const { lastLine, output, folder } = await run({ 'a.test.ts': hang, 'b.test.ts': good });
-  assert.is(lastLine, '1 passed, 1 failed');
+  assert.is(lastLine, '1 passed, 1 failed, 0 skipped');
   assert.match(output, /longer than its limit of 4 s/);
   assert.ok(performance.now() - begin < 15_000);
   assert.not(isAlive(Number(readFileSync(join(folder, 'left.pid'), 'utf8'))));
@@ -139,7 +159,7 @@ test('a file that hangs is ended at its own limit, with the processes it started
 test('a file that leaves a process running fails, and the process is ended', async () => {
   const leave = `test('x', async () => {${leaveChild}});\ntest.run();\n`;
   const { lastLine, output, folder } = await run({ 'a.test.ts': leave });
-  assert.is(lastLine, '1 passed, 1 failed');
+  assert.is(lastLine, '1 passed, 1 failed, 0 skipped');
   assert.match(output, /left processes running/);
   assert.not(isAlive(Number(readFileSync(join(folder, 'left.pid'), 'utf8'))));
 });
@@ -154,12 +174,53 @@ test('a file for the soak runs in a soak, or when it is named', async () => {
   const files = { 'lab/a.test.ts': good, 'lab/long.test.ts': `// soak only\n${good}` };
   const before = process.env['SOAK'] ?? '';
   process.env['SOAK'] = '';
-  const runs = [run(files), run(files, 'lab'), run(files, 'lab/long')];
+  const runs = [run(files, '--long'), run(files, 'lab'), run(files, 'lab/long')];
   process.env['SOAK'] = '1';
-  runs.push(run(files));
+  runs.push(run(files, '--long'));
   process.env['SOAK'] = before;
   const passed = (await Promise.all(runs)).map(({ lastLine }) => lastLine.split(',')[0]);
   assert.equal(passed, ['1 passed', '1 passed', '1 passed', '2 passed']);
+});
+
+test('each file is either short or long, and a filter finds both', async () => {
+  const files = {
+    'raft/a.test.ts': good,
+    'raft/b.test.ts': `// long: it is\n${good}`,
+    'process/c.test.ts': good,
+    'process/d.test.ts': `// short: it is\n${good}`,
+  };
+  const runs = [[], ['--long'], ['raft'], ['--long', 'raft']].map((args) => run(files, ...args));
+  const outputs = (await Promise.all(runs)).map(({ output }) => output);
+  const names = outputs.map((output) =>
+    output
+      .match(/\w(?=\.test\.ts)/g)
+      ?.sort()
+      .join(''),
+  );
+  assert.equal(names, ['ad', 'bc', 'ab', 'b']);
+  assert.match(outputs[0] ?? '', 'make test-long');
+});
+
+/** A file with one test, which lacks something. Neither it nor its hook may run. */
+function lacking(name: string): string {
+  return `const { testWith } = await import('./requirements.js');
+  const needy = testWith({ name: '${name}', advice: 'get ${name}', isMet: () => false });
+  needy.before(() => process.exit(3));
+  needy('x', () => process.exit(3));
+  needy.run();`;
+}
+
+test('skipped tests are counted by what they lack; with --strict they fail', async () => {
+  const files = {
+    'a.test.ts': lacking('etcd'),
+    'b.test.ts': lacking('etcd'),
+    'c.test.ts': lacking('root'),
+  };
+  const [plain, strict] = await Promise.all([run(files), run(files, '--strict')]);
+  assert.equal([plain.code, plain.lastLine], [0, '0 passed, 0 failed, 3 skipped']);
+  assert.match(plain.output, /^ +2 {2}etcd +get etcd\n +1 {2}root +get root$/m);
+  assert.equal([strict.code, strict.lastLine], [1, '0 passed, 2 failed, 1 skipped']);
+  assert.match(strict.output, 'lack of etcd (get etcd): x');
 });
 
 test('a file that reports it runs alone', async () => {
@@ -172,16 +233,16 @@ test('a file that reports it runs alone', async () => {
     rmdirSync('taken');
   });
   test.run();`;
-  const files = { 'process/a.test.ts': exclusive, 'process/b.test.ts': exclusive };
-  assert.is((await run(files, '--jobs', '2')).lastLine, '2 passed, 0 failed');
+  const files = { 'a.test.ts': exclusive, 'b.test.ts': exclusive };
+  assert.is((await run(files, '--jobs', '2')).lastLine, '2 passed, 0 failed, 0 skipped');
 });
 
 test('a filter is a layer or a part of a path; one that matches nothing fails', async () => {
   const files = { 'raft/quorum.test.ts': good, 'raft/log.test.ts': good, 'wire/x.test.ts': good };
-  assert.is((await run(files, 'raft')).lastLine, '2 passed, 0 failed');
-  assert.is((await run(files, 'raft/quo', 'wire')).lastLine, '2 passed, 0 failed');
+  assert.is((await run(files, 'raft')).lastLine, '2 passed, 0 failed, 0 skipped');
+  assert.is((await run(files, 'raft/quo', 'wire')).lastLine, '2 passed, 0 failed, 0 skipped');
   const none = await run(files, 'nowhere');
-  assert.is(none.lastLine, '0 passed, 1 failed');
+  assert.is(none.lastLine, '0 passed, 1 failed, 0 skipped');
   assert.is(none.code, 1);
 });
 

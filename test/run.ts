@@ -1,16 +1,18 @@
 /**
  * The test runner: finds test files, runs each in a Node process of its own, and adds up what uvu
- * says. It holds what uvu leaves open: a hard time limit for each file, a file that executes no
- * test or forgets `.run()`, a pattern that matches nothing, processes left behind. The last line is
- * always `N passed, N failed`: the CI reads it.
+ * says. It holds what uvu leaves open: a hard time limit for each file, a file that has no test or
+ * forgets `.run()`, a pattern that matches nothing, processes left behind. The last line is always
+ * `N passed, N failed, N skipped`. The CI reads it, and the line of each file.
  *
  * Usage: node --import tsx test/run.ts [OPTION …] [FILTER …]
+ *   --long           only the long files. Without it: the short ones, or all that match a FILTER
+ *   --strict         a skipped test fails, unless it lacks root
  *   --jobs N         files at once (4: on two cores, two compute while two wait)
  *   --limit SECONDS  for each file that states none by a line `// time limit: 300 s` (120)
  *   --root FOLDER    where the files are (test)
  *   --coverage       prints what the tests reached (c8, by .c8rc.json) before the last line
  * A FILTER is the name of a layer (`raft`) or a part of a path (`raft/quorum`).
- * A file with a line `// soak only` runs with SOAK=1, or if a FILTER is a part of its name.
+ * A file with a line `// soak only` is long. It runs with SOAK=1, or if a FILTER names it.
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -18,6 +20,10 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { compile } from './compile.js';
+
+/** Their files are long, unless they have a line `// short: reason`. Elsewhere, a file is long if
+ * it has a line `// long: reason`. */
+const layersLong = ['process', 'lab', 'sim', 'migration', 'fuzz', 'model', 'bench'];
 
 /** Layers that run the program as users have it. Counting for the coverage would slow it down. */
 const layersUncounted = ['process', 'lab'];
@@ -39,15 +45,22 @@ interface TestFile {
   readonly limitSeconds: number;
   /** It measures how fast servers are, or fills the machine: at the end, one file at a time. */
   readonly isAlone: boolean;
+  readonly isLong: boolean;
   readonly isSoakOnly: boolean;
   /** Why the file fails without being run, or null. */
   readonly fault: string | null;
 }
 
+/** A skipped test, as `testWith` of requirements.ts reports it. */
+interface Skip {
+  readonly missing: string;
+  readonly advice: string;
+}
+
 interface FileResult {
   readonly passed: number;
   readonly failed: number;
-  readonly skipped: number;
+  readonly skips: readonly Skip[];
   readonly seconds: number;
   /** What went wrong beyond failed tests, or null. */
   readonly fault: string | null;
@@ -59,6 +72,8 @@ interface RunOptions {
   readonly jobs: number;
   readonly limitSeconds: number;
   readonly coverage: boolean;
+  readonly long: boolean;
+  readonly strict: boolean;
   readonly filters: readonly string[];
 }
 
@@ -73,26 +88,31 @@ function readOptions(args: readonly string[]): RunOptions {
       limit: { type: 'string', default: '120' },
       root: { type: 'string', default: 'test' },
       coverage: { type: 'boolean', default: false },
+      long: { type: 'boolean', default: false },
+      strict: { type: 'boolean', default: false },
     },
   });
   const jobs = Number(values.jobs);
   const limitSeconds = Number(values.limit);
   if (!(jobs >= 1 && limitSeconds > 0)) throw new Error('--jobs and --limit want numbers above 0');
-  const { coverage } = values;
-  return { root: resolve(values.root), jobs, limitSeconds, coverage, filters: positionals };
+  return { ...values, root: resolve(values.root), jobs, limitSeconds, filters: positionals };
 }
 
 function describe(path: string, options: RunOptions): TestFile {
   const name = relative(options.root, path).split(sep).join('/');
   const text = readFileSync(path, 'utf8');
   const stated = /^\s*(?:\/\/|\*)\s*time limit: (\d+) s\s*$/m.exec(text);
+  const layer = name.includes('/') ? (name.split('/')[0] ?? '') : '';
+  const isSoakOnly = /^\/\/ soak only\b/m.test(text);
+  const length = /^\/\/ (long|short): /m.exec(text)?.[1];
   return {
     path,
     name,
-    layer: name.includes('/') ? (name.split('/')[0] ?? '') : '',
+    layer,
     limitSeconds: stated === null ? options.limitSeconds : Number(stated[1]),
     isAlone: /^\s*(?:\/\/|\*)\s*runs alone\b/m.test(text),
-    isSoakOnly: /^\/\/ soak only\b/m.test(text),
+    isLong: isSoakOnly || (length === undefined ? layersLong.includes(layer) : length === 'long'),
+    isSoakOnly,
     fault: /^\s*[\w.]+\.run\(\);?\s*$/m.test(text) ? null : 'has no `.run()`: uvu runs none of it',
   };
 }
@@ -102,10 +122,11 @@ function findFiles(options: RunOptions): readonly TestFile[] {
   const names = readdirSync(options.root, { recursive: true, encoding: 'utf8' });
   const { filters } = options;
   const isSoak = process.env['SOAK'] === '1';
-  const isWanted = ({ name, layer, isSoakOnly }: TestFile): boolean => {
+  const isWanted = ({ name, layer, isLong, isSoakOnly }: TestFile): boolean => {
+    if (options.long && !isLong) return false;
     const found = filters.filter((filter) => name.includes(filter));
     if (isSoakOnly && !isSoak) return found.some((filter) => !`${layer}/`.includes(filter));
-    return filters.length === 0 || found.length > 0;
+    return filters.length === 0 ? isLong === options.long : found.length > 0;
   };
   return names
     .filter((name) => name.endsWith('.test.ts') && !name.split(sep).includes('node_modules'))
@@ -191,6 +212,15 @@ function readTotals(output: string): { total: number; passed: number; skipped: n
   return sums;
 }
 
+/** One for each test that uvu has skipped, also if it gives no reason. */
+function readSkips(output: string, count: number): readonly Skip[] {
+  const reasons = [...output.matchAll(/skipped for lack of (.+?) \((.+?)\): /g)];
+  return Array.from({ length: count }, (_, at) => {
+    const [, missing = 'unknown', advice = 'state it with `testWith`'] = reasons[at] ?? [];
+    return { missing, advice };
+  });
+}
+
 interface Ending {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -202,7 +232,7 @@ function faultOf(file: TestFile, ending: Ending, failed: number, total: number):
   if (ending.timedOut) return `took longer than its limit of ${file.limitSeconds} s`;
   if (ending.signal !== null) return `ended by ${ending.signal}`;
   if (ending.code !== 0 && failed === 0) return `exit code ${ending.code} though no test failed`;
-  if (total === 0) return 'executed no test';
+  if (total === 0) return 'has no test';
   if (ending.leftBehind) return 'left processes running (they were killed)';
   return null;
 }
@@ -239,7 +269,7 @@ async function runFile(
   words: string[],
   env: NodeJS.ProcessEnv,
 ): Promise<FileResult> {
-  const none = { passed: 0, failed: 1, skipped: 0, seconds: 0, output: '' };
+  const none = { passed: 0, failed: 1, skips: [], seconds: 0, output: '' };
   if (file.fault !== null) return { ...none, fault: file.fault };
   const begin = performance.now();
   // A group of its own, so that whatever the file starts can be found and ended with it.
@@ -264,15 +294,24 @@ async function runFile(
   const text = output();
   const { total, passed, skipped } = readTotals(text);
   const failedTests = total - passed;
-  const fault = faultOf(file, { ...ended, leftBehind }, failedTests, total);
+  const fault = faultOf(file, { ...ended, leftBehind }, failedTests, total + skipped);
   const seconds = (performance.now() - begin) / 1000;
   const failed = failedTests + (fault === null ? 0 : 1);
-  return { passed, failed, skipped, seconds, fault, output: text };
+  return { passed, failed, skips: readSkips(text, skipped), seconds, fault, output: text };
+}
+
+/** Counts skipped tests as failed. No installation gives a user root, so those stay skipped. */
+function rejectSkips(result: FileResult): FileResult {
+  const skips = result.skips.filter(({ missing }) => missing === 'root');
+  const failed = result.skips.length - skips.length;
+  if (failed === 0) return result;
+  const fault = result.fault ?? 'skipped tests, which --strict does not allow';
+  return { ...result, skips, failed: result.failed + failed, fault };
 }
 
 function reportFile(name: string, result: FileResult): void {
-  const mark = result.failed > 0 ? 'FAIL' : 'ok  ';
-  const skips = result.skipped > 0 ? `, ${result.skipped} skipped` : '';
+  const mark = result.failed > 0 ? 'FAIL' : result.passed > 0 ? 'ok  ' : 'skip';
+  const skips = result.skips.length > 0 ? `, ${result.skips.length} skipped` : '';
   const tests = `${result.passed} passed${result.failed > 0 ? `, ${result.failed} failed` : ''}`;
   console.log(`${mark} ${name}  ${tests}${skips}  ${result.seconds.toFixed(1)} s`);
 }
@@ -292,7 +331,8 @@ async function runAll(options: RunOptions): Promise<number> {
   const work = async (pending: TestFile[]): Promise<void> => {
     for (let file = pending.shift(); file !== undefined; file = pending.shift()) {
       const isCounted = options.coverage && !file.isAlone && !layersUncounted.includes(file.layer);
-      const result = await runFile(file, wordsFor(file), childEnvironment(isCounted));
+      const outcome = await runFile(file, wordsFor(file), childEnvironment(isCounted));
+      const result = options.strict ? rejectSkips(outcome) : outcome;
       results.set(file.name, result);
       reportFile(file.name, result);
     }
@@ -310,6 +350,16 @@ function printCoverage(): void {
   if (status !== 0) throw new Error('c8 could not report the coverage');
 }
 
+/** Prints how many tests lack each requirement, and how to get it. */
+function printSkips(skips: readonly Skip[]): void {
+  const lines = skips.map(({ missing, advice }) => `${missing.padEnd(22)} ${advice}`);
+  console.log('\nskipped  for lack of            to get it');
+  for (const line of new Set(lines.sort())) {
+    const count = lines.filter((other) => other === line).length;
+    console.log(`${String(count).padStart(7)}  ${line}`);
+  }
+}
+
 function summarise(results: ReadonlyMap<string, FileResult>, options: RunOptions): number {
   let passed = 0;
   let failed = 0;
@@ -325,7 +375,14 @@ function summarise(results: ReadonlyMap<string, FileResult>, options: RunOptions
     failed = 1;
   }
   if (options.coverage) printCoverage();
-  console.log(`\n${passed} passed, ${failed} failed`);
+  const skips = [...results.values()].flatMap((result) => result.skips);
+  if (skips.length > 0) printSkips(skips);
+  if (!options.long && options.filters.length === 0) {
+    console.log(
+      '\n`make test-long` runs the longer suites: more processes, the simulator, the lab.',
+    );
+  }
+  console.log(`\n${passed} passed, ${failed} failed, ${skips.length} skipped`);
   return failed === 0 ? 0 : 1;
 }
 
@@ -333,7 +390,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   process.once(signal, () => {
     // The files run in groups of their own, which the terminal's Ctrl-C does not reach.
     for (const child of running) signalGroup(child, 'SIGKILL');
-    console.log('\nstopped\n0 passed, 1 failed');
+    console.log('\nstopped\n0 passed, 1 failed, 0 skipped');
     process.exit(130);
   });
 }

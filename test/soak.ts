@@ -4,6 +4,7 @@
  */
 
 import { type Callback, test } from 'uvu';
+import { type Requirement, testWith } from './requirements.js';
 
 const isSoak = process.env['SOAK'] === '1';
 
@@ -15,4 +16,9 @@ export function sample<T>(few: T, all: T): T {
 /** Like uvu's `test`, for a costly test whose subject a cheaper one covers: only a soak runs it. */
 export function soak(name: string, body: Callback): void {
   if (isSoak) test(name, body);
+}
+
+/** Like `soak`, for a test that has requirements. */
+export function soakWith(...requirements: readonly Requirement[]): typeof soak {
+  return isSoak ? testWith(...requirements) : soak;
 }

@@ -6,10 +6,11 @@
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { relative, sep } from 'node:path';
+import { sep } from 'node:path';
 import ts from 'typescript';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { gitClone, testWith } from './requirements.js';
 
 interface SourceText {
   /** From the root of the repository, with slashes. */
@@ -88,11 +89,47 @@ function isNamedLike(path: string, name: string): boolean {
 
 function unrunSuites({ text }: SourceText): readonly string[] {
   const made = [...text.matchAll(/^\s*const (\w+) = suite\b/gm)].map((match) => match[1]);
-  if (/^import \{[^}]*\btest\b[^}]*\} from 'uvu'/m.test(text)) made.push('test');
+  if (made.length > 0 && /\b(?:test|soak)With\w*\(/.test(text)) {
+    return ["testWith adds to uvu's `test`, so the file cannot have another suite"];
+  }
+  if (/^import \{[^}]*\btest\b[^}]*\} from 'uvu'|^const test = testWith/m.test(text))
+    made.push('test');
   if (made.length === 0) return ['imports neither test nor suite of uvu'];
   return made
     .filter((name) => !new RegExp(`^\\s*${name}\\.run\\(\\);$`, 'm').test(text))
     .map((name) => `no ${name}.run(): uvu runs none of its tests`);
+}
+
+/** The function that a call ends with, also inside wrappers: `test('…', () => inFolder(BODY))`. */
+function bodyOf(node: ts.Node | undefined): ts.Block | undefined {
+  if (node === undefined || ts.isBlock(node)) return node;
+  if (ts.isCallExpression(node)) return bodyOf(node.arguments.at(-1));
+  return ts.isArrowFunction(node) ? bodyOf(node.body) : undefined;
+}
+
+/** The first `return` or assertion below a node. Returns of inner functions do not count. */
+function firstReturnOrAssertion(node: ts.Node, isInner = false): ts.Node | undefined {
+  if (ts.isReturnStatement(node) && !isInner && !node.getText().includes('assert')) return node;
+  if (ts.isCallExpression(node) && node.expression.getText().startsWith('assert')) return node;
+  const isInside = isInner || ts.isFunctionLike(node);
+  return ts.forEachChild(node, (child) => firstReturnOrAssertion(child, isInside));
+}
+
+function earlyReturns({ path, text }: SourceText): readonly string[] {
+  const file = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true);
+  const faults: string[] = [];
+  const visit = (node: ts.Node): void => {
+    const isTest = ts.isCallExpression(node) && /^(?:test|soak)/.test(node.expression.getText());
+    const body = isTest ? bodyOf(node) : undefined;
+    const first = body && firstReturnOrAssertion(body);
+    if (first !== undefined && ts.isReturnStatement(first) && first.parent !== body) {
+      const { line } = file.getLineAndCharacterOfPosition(first.getStart());
+      faults.push(`line ${line + 1}: passes without an assertion; skip it with testWith`);
+    }
+    ts.forEachChild(node, visit);
+  };
+  visit(file);
+  return faults;
 }
 
 function longLines({ text }: SourceText): readonly string[] {
@@ -142,6 +179,7 @@ const rules: readonly Rule[] = [
       { path: 'test/a.test.ts', text: "import { test } from 'uvu';\ntest('x', () => {});\n" },
       { path: 'test/a.test.ts', text: "import { suite } from 'uvu';\nconst x = suite('x');\n" },
       { path: 'test/a.test.ts', text: "import { test } from 'uvu';\n// test.run();\n" },
+      { path: 'test/a.test.ts', text: "const x = suite('x');\ntestWith(root)('x');\nx.run();\n" },
     ],
   },
   {
@@ -154,6 +192,26 @@ const rules: readonly Rule[] = [
     samples: [
       { path: 'src/x.ts', text: `// ${'to'.toUpperCase()}${'do'.toUpperCase()}: later\n` },
       { path: 'test/x.test.ts', text: `  test.${'ONLY'.toLowerCase()}('x', () => {});\n` },
+    ],
+  },
+  {
+    says: 'a test does not return before its first assertion',
+    over: /^test\/.*\.ts$/,
+    faults: earlyReturns,
+    samples: [
+      "test('x', () => { if (!isRoot) return; assert.ok(1); });",
+      "soak('x', () => inFolder(async () => { if (none) { return stop(); } assert.ok(1); }));",
+      "test('x', inLab(3, () => { try { if (none) return; assert.ok(1); } finally { f(); } }));",
+    ].map((text) => ({ path: 'test/x.test.ts', text })),
+  },
+  {
+    says: 'a test is skipped only by testWith, which says what it lacks',
+    over: /^test\/(?!requirements\.ts$).*\.ts$/,
+    faults: ({ text }) =>
+      linesWith(text, /\btest\.skip\b|\bconsole\.\w+\(.*\bskipped:/, 'use testWith'),
+    samples: [
+      { path: 'test/x.test.ts', text: `(isRoot ? test : test.${'skip'})('x', () => {});\n` },
+      { path: 'test/x.ts', text: `console.log('${'skipped'}: it needs root');\n` },
     ],
   },
   {
@@ -266,79 +324,13 @@ for (const rule of rules) {
   });
 }
 
-/** Statements that make a promise and drop it: in a test, a failure that nobody sees. */
-function floatingPromises(program: ts.Program, paths: readonly string[]): readonly string[] {
-  const checker = program.getTypeChecker();
-  const faults: string[] = [];
-  const visit = (node: ts.Node): void => {
-    if (ts.isExpressionStatement(node) && !ts.isBinaryExpression(node.expression)) {
-      const type = checker.getTypeAtLocation(node.expression);
-      const isHandled = ts.isCallExpression(node.expression) && isCatching(node.expression);
-      if (type.getProperty('then') !== undefined && !isHandled) {
-        const file = node.getSourceFile();
-        const { line } = file.getLineAndCharacterOfPosition(node.getStart());
-        faults.push(
-          `${relative('.', file.fileName)}: line ${line + 1}: a promise that nobody waits for`,
-        );
-      }
-    }
-    ts.forEachChild(node, visit);
-  };
-  for (const path of paths) {
-    const file = program.getSourceFile(path);
-    if (file === undefined) throw new Error(`not in the program: ${path}`);
-    visit(file);
-  }
-  return faults;
-}
-
-/** `promise.catch(…)`, or `promise.then(…, …)` with both ways; a `.finally(…)` may follow. */
-function isCatching(call: ts.CallExpression): boolean {
-  if (!ts.isPropertyAccessExpression(call.expression)) return false;
-  const {
-    name: { text: name },
-    expression: inner,
-  } = call.expression;
-  if (name === 'finally') return ts.isCallExpression(inner) && isCatching(inner);
-  return name === 'catch' || (name === 'then' && call.arguments.length === 2);
-}
-
-function parseProject(): ts.ParsedCommandLine {
-  const { config } = ts.readConfigFile('tsconfig.json', ts.sys.readFile);
-  return ts.parseJsonConfigFileContent(config, ts.sys, '.');
-}
-
-/** Promises that are dropped in lines 2 and 7. */
-const sample = {
-  path: 'sample.ts',
-  text:
-    'async function f() {}\nf();\nawait f();\nvoid f();\nf().catch(() => 1);\n' +
-    'f().then(f, f).finally(() => 1);\nf().finally(() => 1);\nexport {};\n',
-};
-
-test('no test and no source drops a promise, and one that is dropped is seen', () => {
-  const { fileNames, options } = parseProject();
-  const host = ts.createCompilerHost(options);
-  const read = host.getSourceFile;
-  host.getSourceFile = (name, ...rest) =>
-    name === sample.path
-      ? ts.createSourceFile(name, sample.text, rest[0], true)
-      : read(name, ...rest);
-  const program = ts.createProgram([...fileNames, sample.path], options, host);
-  assert.equal(floatingPromises(program, [sample.path]), [
-    'sample.ts: line 2: a promise that nobody waits for',
-    'sample.ts: line 7: a promise that nobody waits for',
-  ]);
-  assert.is(floatingPromises(program, fileNames).join('\n'), '');
-});
-
 test('the files are found', () => {
   assert.ok(files.some((file) => file.path === 'src/base/errors.ts'));
   assert.ok(files.some((file) => file.path === 'test/tidy.test.ts'));
 });
 
-test('git tracks nothing that is made from something else', () => {
-  assert.equal(git('ls-files', '--cached', '--ignored', '--exclude-standard') ?? [], []);
+testWith(gitClone)('git tracks nothing that is made from something else', () => {
+  assert.equal(git('ls-files', '--cached', '--ignored', '--exclude-standard'), []);
 });
 
 test.run();

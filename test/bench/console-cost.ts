@@ -51,14 +51,12 @@ await play(1_800_000 + 2 * rounds * seconds * 1000, async (scene) => {
   await inGroups(keyCount, 4000, (n) => writer.put(keyOf(n), value));
 
   const browser = await startBrowser();
-  if (browser !== null) {
-    scene.atEnd(() => browser.close());
-    const times: number[] = [];
-    while (times.length < 5) times.push(await firstContentMillis(browser, addresses[0]!));
-    await browser.close();
-    const [median, all] = [Math.round(medianOf(times)), times.map(Math.round).join(', ')];
-    goal(`first content with an empty cache: ${median} ms (${all}); goal: 300 ms`, median < 300);
-  }
+  scene.atEnd(() => browser.close());
+  const times: number[] = [];
+  while (times.length < 5) times.push(await firstContentMillis(browser, addresses[0]!));
+  await browser.close();
+  const [median, all] = [Math.round(medianOf(times)), times.map(Math.round).join(', ')];
+  goal(`first content with an empty cache: ${median} ms (${all}); goal: 300 ms`, median < 300);
 
   const clients: EtcdClient[] = [];
   scene.atEnd(async () => {

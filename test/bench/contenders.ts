@@ -40,7 +40,7 @@ export function installedOf(chosen: readonly Contender[]): readonly Contender[] 
 export function introduce(chosen: readonly Contender[], reporter: Reporter): readonly string[] {
   const lines = machineLines(describeMachine()).concat(
     chosen.map(({ name, about }) => {
-      return about() ?? `${name} is not installed here: left out ('make bench-deps' installs it)`;
+      return about() ?? `${name} is not installed here: left out (bin/install-tools.sh bench)`;
     }),
   );
   for (const line of lines) reporter.say(line);

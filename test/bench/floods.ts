@@ -3,7 +3,7 @@
  * attacks first an idle listener, and then the server. The attacker takes its share of the machine
  * in both rounds, so the difference is what the server spends on it. The goal is less than a tenth.
  *
- * The arguments name the attacks (all; flood-attacks.ts). CONNECTIONS (10,000) stay silent, or
+ * ONLY=idle,pings names the attacks (all; flood-attacks.ts). CONNECTIONS (10,000) stay silent, or
  * SENDERS (100) send as fast as they can. Each round is measured for SECONDS (5), after WARMUP (3).
  * That of `silent` takes six times as long, because the server closes such connections after 30 s.
  */
@@ -19,7 +19,7 @@ import { cpuSeconds, residentMiB } from './process-cost.js';
 const setting = (name: string, fallback: number): number => Number(process.env[name] || fallback);
 const [connections, senders] = [setting('CONNECTIONS', 10_000), setting('SENDERS', 100)];
 const [seconds, warmUpSeconds] = [setting('SECONDS', 5), setting('WARMUP', 3)];
-const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(attacks);
+const names = process.env['ONLY'] ? process.env['ONLY'].split(',') : Object.keys(attacks);
 
 /** Writes in progress. */
 const lanes = 256;

@@ -1,5 +1,5 @@
 /**
- * `make bench-sessions`: many ZooKeeper sessions on three servers, of Quorate and then of
+ * `make bench-many-sessions`: many ZooKeeper sessions on three servers, of Quorate and then of
  * ZooKeeper. It measures the CPU of a server while they only ping, and the time from a write until
  * all of them have its event. SESSIONS is their number. Before that it kills the leader KILLS
  * times, and measures what a client of another server notices.

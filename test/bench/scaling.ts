@@ -37,7 +37,7 @@ const [rounds, seconds] = [settings.whole('ROUNDS', 3), settings.number('SECONDS
 const minutes = settings.whole('MINUTES', 120);
 const folder = settings.text('PLOTS') || 'docs/plots';
 if (spawnSync('gnuplot', ['--version']).error) {
-  settings.refuse("gnuplot is not installed: run 'make bench-deps'");
+  settings.refuse("gnuplot is not installed: run 'bin/install-tools.sh bench'");
 }
 settings.endIfFaulty('bench-scaling');
 const contenders = installedOf(chosen);

@@ -2,6 +2,8 @@
  * The command line as a process, where no server is needed: usage, help, exit codes, time limits,
  * and the shell's words. The built program runs in a child each, with a bound on its time.
  */
+
+// long: each case starts the program
 // time limit: 300 s
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';

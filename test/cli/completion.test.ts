@@ -1,6 +1,5 @@
 /**
- * Completion: what is suggested where, and the scripts in the shells that they are for. bash has to
- * be there; zsh and fish are tried where they are.
+ * Completion: what is suggested where, and the scripts in the shells that they are for.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -13,6 +12,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { suggest } from '../../src/cli/base/usage.js';
 import { buildProgram } from '../../src/cli/program.js';
+import { testWith, tool } from '../requirements.js';
 
 const program = buildProgram({ code: 0 });
 
@@ -94,29 +94,31 @@ function inShell(shell: string, lines: readonly string[]): string {
   }
 }
 
-test('bash completes commands, and files with spaces in their names', () => {
-  const out = inShell('bash', [
-    'source <(quorate completion bash)',
-    'try() {',
-    '  COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))',
-    `  _quorate quorate "\${COMP_WORDS[COMP_CWORD]}" "\${COMP_WORDS[COMP_CWORD-1]}"`,
-    `  printf "<%s>" "\${COMPREPLY[@]}"; echo`,
-    '}',
-    'try quorate members re',
-    'try quorate start --secret-file "a "',
-    'try quorate inspect a',
-    'complete -p quorate',
-  ]);
-  assert.equal(out.trim().split('\n'), [
-    '<rescue><remove>',
-    '<a folder><a secret.key>',
-    '<a folder>',
-    'complete -F _quorate quorate',
-  ]);
-});
+testWith(tool('bash', 'shells'))(
+  'bash completes commands, and files with spaces in their names',
+  () => {
+    const out = inShell('bash', [
+      'source <(quorate completion bash)',
+      'try() {',
+      '  COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))',
+      `  _quorate quorate "\${COMP_WORDS[COMP_CWORD]}" "\${COMP_WORDS[COMP_CWORD-1]}"`,
+      `  printf "<%s>" "\${COMPREPLY[@]}"; echo`,
+      '}',
+      'try quorate members re',
+      'try quorate start --secret-file "a "',
+      'try quorate inspect a',
+      'complete -p quorate',
+    ]);
+    assert.equal(out.trim().split('\n'), [
+      '<rescue><remove>',
+      '<a folder><a secret.key>',
+      '<a folder>',
+      'complete -F _quorate quorate',
+    ]);
+  },
+);
 
-test('zsh takes its script, and binds the command', () => {
-  if (spawnSync('zsh', ['--version']).error !== undefined) return;
+testWith(tool('zsh', 'shells'))('zsh takes its script, and binds the command', () => {
   const out = inShell('zsh', [
     'autoload -U compinit && compinit -u -D',
     'source <(quorate completion zsh)',
@@ -125,19 +127,21 @@ test('zsh takes its script, and binds the command', () => {
   assert.is(out, '_quorate 1\n');
 });
 
-test('fish completes commands, and files with spaces in their names', () => {
-  if (spawnSync('fish', ['--version']).error !== undefined) return;
-  const out = inShell('fish', [
-    'quorate completion fish | source',
-    "complete --do-complete 'quorate members re'",
-    "complete --do-complete 'quorate start --secret-file a'",
-    "complete --do-complete 'quorate inspect a'",
-  ]);
-  const found = out.trim().split('\n');
-  assert.equal(
-    found.map((line) => line.split('\t')[0]),
-    ['remove', 'rescue', 'a folder/', 'a secret.key', 'a folder/'],
-  );
-});
+testWith(tool('fish', 'shells'))(
+  'fish completes commands, and files with spaces in their names',
+  () => {
+    const out = inShell('fish', [
+      'quorate completion fish | source',
+      "complete --do-complete 'quorate members re'",
+      "complete --do-complete 'quorate start --secret-file a'",
+      "complete --do-complete 'quorate inspect a'",
+    ]);
+    const found = out.trim().split('\n');
+    assert.equal(
+      found.map((line) => line.split('\t')[0]),
+      ['remove', 'rescue', 'a folder/', 'a secret.key', 'a folder/'],
+    );
+  },
+);
 
 test.run();

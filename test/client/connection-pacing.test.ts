@@ -4,6 +4,8 @@
  * after the other: five times as much as a real one.
  */
 
+// long: it simulates many clients
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -1,10 +1,12 @@
 /**
- * `make compat-failover`: kills the leader of three servers, and measures the time to the next
- * successful put through etcd's Go client. It does so on Quorate and on etcd, with their defaults.
- * Run it on a quiet machine. KILLS is the number of rounds.
+ * Kills the leader of three servers, and measures the time to the next successful put through
+ * etcd's Go client. It does so on Quorate and on etcd, with their defaults. Run it on a quiet
+ * machine. KILLS is the number of rounds.
  *
  * It fails if a client of Quorate sees an error, except for writes that were under way at the
  * killed server.
+ *
+ * Usage: make build && node --import tsx test/compat/failover.ts
  */
 
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * Go and the source of etcd, as `make compat-deps` has unpacked them from Debian's packages.
+ * Go and the source of etcd, as bin/install-tools.sh has unpacked them from Debian's packages.
  */
 
 import { join } from 'node:path';

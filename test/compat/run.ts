@@ -1,6 +1,6 @@
 /**
  * `make compat`: real programs use Quorate as their etcd or ZooKeeper, while its leader is killed.
- * A program that is not installed is skipped; `make compat-deps` installs them.
+ * A check fails if its program is missing. `bin/install-tools.sh compat` installs them.
  *
  * Usage: node --import tsx test/compat/run.ts [NAME …]
  */
@@ -42,7 +42,8 @@ for (const name of asked.length > 0 ? asked : Object.keys(checks)) {
       !(tool.startsWith('/') && existsSync(tool)) && spawnSync('which', [tool]).status !== 0,
   );
   if (missing.length > 0) {
-    console.log(`skip ${name}: ${missing.join(' and ')} not installed (make compat-deps)`);
+    console.log(`FAIL ${name}: ${missing.join(' and ')} missing (bin/install-tools.sh compat)`);
+    process.exitCode = 1;
     continue;
   }
   const stage = new Stage();

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-/** Where `make compat-deps` puts the sources of clients, and Go. */
+/** Where bin/install-tools.sh puts the sources of clients, and Go. */
 export const sources = join(homedir(), '.cache/quorate/clients');
 
 /** Tests that do not pass on Quorate, by the reason. docs/etcd.md must agree with the reasons. */

@@ -3,24 +3,22 @@
  * an exception or a violation of its security policy, is collected.
  */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { AxeResults } from 'axe-core';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
+import { findPrograms, tool } from '../requirements.js';
 
-const executablePath = [
-  process.env['CHROMIUM'],
-  '/usr/bin/chromium',
-  '/usr/bin/chromium-browser',
-].find((path) => path !== undefined && existsSync(path));
+const executablePath =
+  process.env['CHROMIUM'] || ['chromium', 'chromium-browser'].flatMap(findPrograms)[0];
 
-/** Starts Chromium. Null, with a message: it is not installed. */
-export async function startBrowser(args: readonly string[] = []): Promise<Browser | null> {
-  if (executablePath !== undefined) {
-    return await chromium.launch({ executablePath, args: ['--no-proxy-server', ...args] });
-  }
-  console.log('skipped: Chromium is missing (make console-deps, or set CHROMIUM)');
-  return null;
+/** On the PATH, or where CHROMIUM says. */
+export const browserProgram = tool('Chromium', 'chromium', () => executablePath !== undefined);
+
+/** Starts Chromium. @throws if it is not installed */
+export function startBrowser(args: readonly string[] = []): Promise<Browser> {
+  if (executablePath === undefined) throw new Error(`no Chromium: run ${browserProgram.advice}`);
+  return chromium.launch({ executablePath, args: ['--no-proxy-server', ...args] });
 }
 
 /** Opens a page in a profile of its own. @param faults gets its errors */

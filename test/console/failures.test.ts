@@ -9,14 +9,16 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { quorate } from '../process/commands.js';
 import { Servers } from '../process/servers.js';
+import { testWith } from '../requirements.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
-import { findingsOf, openPage, startBrowser } from './browser.js';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 import { addSampleData, checkoutVersions } from './sample-data.js';
+
+const test = testWith(browserProgram);
 
 const servers = new Servers(['--console', 'write', '--stabilisation', '300']);
 const faults: string[] = [];
@@ -27,7 +29,6 @@ let url = '';
 
 test.before(async () => {
   browser = await startBrowser();
-  if (browser === null) return;
   for (let n = 1; n <= 5; n++) await servers.add(`server${n}`);
   await servers.untilVoters(5);
   client = await servers.client({ timeoutMillis: 60_000 });
@@ -47,7 +48,6 @@ test.after(async () => {
 /** A test that begins at a view, and after which neither the browser nor axe has a complaint. */
 function visit(name: string, view: string, body: () => Promise<void>): void {
   test(name, async () => {
-    if (browser === null) return;
     await page.keyboard.press('Escape');
     await page.goto(`${url}#/${view}`);
     await body();

@@ -12,12 +12,16 @@ import { connect } from '../../src/client/connect.js';
 import { consoleFiles } from '../../src/server/console-files.js';
 import { newSecretText } from '../../src/transport/gate/network-secret.js';
 import { AuthClient } from '../etcd/auth-client.js';
-import { soak } from '../soak.js';
-import { findingsOf, openPage, startBrowser } from './browser.js';
+import { testWith } from '../requirements.js';
+import { soakWith } from '../soak.js';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 import { ConsoleStage } from './console-stage.js';
 
-let browser: Browser | null = null;
-test.before(async () => {
+const testWithBrowser = testWith(browserProgram);
+const soak = soakWith(browserProgram);
+
+let browser: Browser;
+testWithBrowser.before(async () => {
   browser = await startBrowser(['--host-resolver-rules=MAP evil.example 127.0.0.1']);
 });
 test.after(() => browser?.close());
@@ -27,8 +31,7 @@ test('all files of the page together have less than 200 KB', () => {
   assert.ok(sizes.length > 0 && sizes.reduce((sum, size) => sum + size) < 200_000, String(sizes));
 });
 
-test('stored markup stays text, and changes arrive by one stream', async () => {
-  if (browser === null) return;
+testWithBrowser('stored markup stays text, and changes arrive by one stream', async () => {
   await using stage = await ConsoleStage.start();
   const markup = '<img src=x onerror=alert(1)>';
   await stage.client.put(markup, `{"a":"<script>alert(1)</script>\u202e"}`);
@@ -56,7 +59,6 @@ test('stored markup stays text, and changes arrive by one stream', async () => {
 });
 
 soak('another page can neither read, write, frame nor rebind the console', async () => {
-  if (browser === null) return;
   await using stage = await ConsoleStage.start({ console: 'write' });
   const own = `http://${stage.address}`;
   const other = createServer((_, response) => {
@@ -85,7 +87,6 @@ soak('another page can neither read, write, frame nor rebind the console', async
 });
 
 soak('a link signs in once, and leaves no token in the address', async () => {
-  if (browser === null) return;
   const secret = newSecretText();
   await using stage = await ConsoleStage.start({ secret });
   await using client = await connect({ targets: [stage.address], secret });
@@ -108,7 +109,6 @@ soak('a link signs in once, and leaves no token in the address', async () => {
 });
 
 soak('an open page asks for a login when authentication is turned on', async () => {
-  if (browser === null) return;
   await using stage = await ConsoleStage.start();
   const faults: string[] = [];
   const page = await openPage(browser, `http://${stage.address}/`, faults);

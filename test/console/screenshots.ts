@@ -2,6 +2,8 @@
  * Takes the pictures of the console for the documentation, from a real cluster in which the leader
  * has just been killed. With a folder as its argument it takes every view there instead, in both
  * themes and on a phone, for those who change the design.
+ *
+ * Usage: make build && node --import tsx test/console/screenshots.ts [FOLDER]
  */
 
 import { join } from 'node:path';
@@ -13,7 +15,6 @@ import { addSampleData } from './sample-data.js';
 
 const [folder] = process.argv.slice(2);
 const browser = await startBrowser();
-if (browser === null) process.exit(1);
 const servers = new Servers(['--console', 'write', '--stabilisation', '1000']);
 
 /** Each view with its address, and what must be done and be there before the picture. */

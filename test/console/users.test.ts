@@ -2,12 +2,11 @@
  * Users and roles are managed in a real Chromium. A client of etcd checks the effect.
  */
 
-import type { Browser } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
-import { soak } from '../soak.js';
-import { findingsOf, openPage, startBrowser } from './browser.js';
+import { soakWith } from '../soak.js';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 import { ConsoleStage } from './console-stage.js';
 
 const path = '/console/do/changeUsers';
@@ -42,12 +41,8 @@ test('only root changes users, and no answer has a hash or the key for tokens', 
   assert.equal(Object.keys(rest), ['isEnabled', 'roles', 'kinds']);
 });
 
-let browser: Browser | null = null;
-test.after(() => browser?.close());
-
-soak('an operator adds, changes and deletes users and roles', async () => {
-  browser = await startBrowser();
-  if (browser === null) return;
+soakWith(browserProgram)('an operator adds, changes and deletes users and roles', async () => {
+  await using browser = await startBrowser();
   await using stage = await ConsoleStage.start({ console: 'write' });
   const faults: string[] = [];
   const page = await openPage(browser, `http://${stage.address}/#/users`, faults);

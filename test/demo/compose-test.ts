@@ -1,8 +1,9 @@
 /**
- * `make compose-test`: the five servers of compose.yaml in containers of their own. The leader is
- * killed while records are appended; then the next leader is paused, and asked for data that may be
- * stale. Exit code 0 only if no acknowledged record was lost, and no read gave what its words
- * exclude.
+ * The five servers of compose.yaml in containers of their own. The leader is killed while records
+ * are appended; then the next leader is paused, and asked for data that may be stale. Exit code 0
+ * only if no acknowledged record was lost, and no read gave what its words exclude.
+ *
+ * Usage: make build && node --import tsx test/demo/compose-test.ts
  */
 
 import { execFile } from 'node:child_process';

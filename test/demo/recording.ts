@@ -1,7 +1,9 @@
 /**
- * `make recording`: types the commands of the README's start into two terminals, and writes what
- * they print, and when, as an animated image: docs/recording.svg. GitHub shows SVG, but no
- * recordings of asciinema; and tools that convert these know one terminal only.
+ * Types the commands of the README's start into two terminals, and writes what they print, and
+ * when, as an animated image: docs/recording.svg. GitHub shows SVG, but no recordings of asciinema;
+ * and tools that convert these know one terminal only.
+ *
+ * Usage: make build && node --import tsx test/demo/recording.ts
  */
 
 import { execFile, spawn } from 'node:child_process';

@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert';
 import { parse, parseAllDocuments } from 'yaml';
 import { readConfig, type ServerConfig } from '../../src/server/config.js';
 import { writeNewSecret } from '../../src/server/secret-file.js';
+import { testWith, tool } from '../requirements.js';
 
 interface ComposeFile {
   readonly services: Readonly<Record<string, ComposeService>>;
@@ -110,8 +111,7 @@ test('the configuration file of the Debian package is right, also with what it s
 
 const verifier = 'systemd-analyze';
 
-test('systemd finds no fault in the unit', () => {
-  if (spawnSync(verifier, ['--version']).error !== undefined) return;
+testWith(tool(verifier, 'system'))('systemd finds no fault in the unit', () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-deploy-'));
   try {
     const file = join(folder, 'quorate.service');

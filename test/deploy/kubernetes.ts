@@ -1,6 +1,8 @@
 /**
- * `make check-kubernetes`: a real Kubernetes API judges the manifests, and tells servers that stop
- * whether they have to leave. It needs kubectl, kube-apiserver and etcd, and runs no container.
+ * A real Kubernetes API judges the manifests, and tells servers that stop whether they have to
+ * leave. It needs kubectl, kube-apiserver and etcd, and runs no container.
+ *
+ * Usage: node --import tsx test/deploy/kubernetes.ts
  */
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
@@ -12,6 +14,9 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
 import { freePort } from '../process/free-port.js';
+
+// Where bin/install-tools.sh puts them.
+process.env['PATH'] += `:${process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools')}/bin`;
 
 const tools = { kubectl: 'version --client', 'kube-apiserver': '--version', etcd: '--version' };
 const startMillisMax = 120_000;
@@ -28,8 +33,10 @@ const missing = Object.entries(tools).filter(([tool, words]) => {
   return spawnSync(tool, words.split(' ')).status !== 0;
 });
 if (missing.length > 0) {
-  console.error(`check-kubernetes is skipped: install ${missing.map(([tool]) => tool).join(', ')}`);
-  process.exit();
+  console.error(
+    `${missing.map(([tool]) => tool).join(', ')} missing (bin/install-tools.sh compat)`,
+  );
+  process.exit(1);
 }
 
 const folder = fs.mkdtempSync(join(tmpdir(), 'quorate-kubernetes-'));

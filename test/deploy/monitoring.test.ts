@@ -12,6 +12,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { GrpcClient } from '../front/grpc-client.js';
+import { findPrograms, testWith, tool } from '../requirements.js';
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));
 test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
@@ -20,14 +21,17 @@ const read = (file: string): string => fs.readFileSync(file, 'utf8');
 const alerts = read('docs/deploy/monitoring/alerts.yaml');
 const dashboard = read('docs/deploy/monitoring/dashboard.json');
 
-/** Runs promtool, from the PATH or from `make monitoring-deps`. Null: it is not installed. */
-function promtool(words: readonly string[], input = ''): string | null {
-  const tools = path.join(os.tmpdir(), 'quorate-tools-monitoring/usr/bin');
-  const env = { PATH: `${process.env['PATH']}:${tools}` };
-  const run = spawnSync('promtool', words, { env, input, encoding: 'utf8' });
-  if (run.error === undefined) return run.status === 0 ? '' : run.stdout + run.stderr;
-  console.log('skipped: promtool is missing (make monitoring-deps)');
-  return null;
+const promtoolPath = [
+  path.join(os.homedir(), '.cache/quorate/prometheus/usr/bin/promtool'),
+  ...findPrograms('promtool'),
+].find((file) => fs.existsSync(file));
+const testWithPromtool = testWith(tool('promtool', 'prometheus', () => promtoolPath !== undefined));
+
+/** Runs promtool. @returns its complaints */
+function promtool(words: readonly string[], input = ''): string {
+  const run = spawnSync(promtoolPath as string, words, { input, encoding: 'utf8' });
+  if (run.error !== undefined) throw run.error;
+  return run.status === 0 ? '' : run.stdout + run.stderr;
 }
 
 /** The page of a server that has answered a few requests by each protocol. */
@@ -103,15 +107,15 @@ test('every metric in the rules, the dashboard and the documentation exists', ()
   }
 });
 
-test('each rule fires when it should, and only then', () => {
+testWithPromtool('each rule fires when it should, and only then', () => {
   const tested = read('test/deploy/alerts-test.yaml').match(/(?<=alertname: )\w+/g);
   assert.equal(tested, alerts.match(/(?<=alert: )\w+/g));
-  assert.is(promtool(['test', 'rules', 'test/deploy/alerts-test.yaml']) ?? '', '');
+  assert.is(promtool(['test', 'rules', 'test/deploy/alerts-test.yaml']), '');
 });
 
-test('Prometheus reads the page, and the queries of the dashboard', () => {
+testWithPromtool('Prometheus reads the page, and the queries of the dashboard', () => {
   // The other names are those of etcd and of Node's library, which break some conventions.
-  const faults = promtool(['check', 'metrics'], page)?.split('\n') ?? [];
+  const faults = promtool(['check', 'metrics'], page).split('\n');
   assert.equal(
     faults.filter((line) => !/^(?:etcd_|nodejs_|$)/.test(line)),
     [],
@@ -122,7 +126,7 @@ test('Prometheus reads the page, and the queries of the dashboard', () => {
     .map(({ expr }, at) => ({ record: `q${at}`, expr: expr.replaceAll('$__rate_interval', '1m') }));
   const file = path.join(folder, 'queries.json');
   fs.writeFileSync(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }));
-  assert.is(promtool(['check', 'rules', file]) ?? '', '');
+  assert.is(promtool(['check', 'rules', file]), '');
 });
 
 test.run();

@@ -5,9 +5,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createServer } from '../../src/server/embed.js';
+import { openssl, testWith } from '../requirements.js';
 import { certify } from '../server/certificates.js';
 import { withFolder } from '../server/with-folder.js';
-import { etcdctl, testWithEtcd } from './real-etcd.js';
+import { etcd, etcdctl, testWithEtcd } from './real-etcd.js';
 
 const options = { listen: '127.0.0.1:0', mdns: false, bcryptCost: 4 };
 
@@ -50,7 +51,7 @@ testWithEtcd('etcdctl manages users and roles, and logs in with a password', () 
   }),
 );
 
-testWithEtcd('the name in a certificate is a user, unless that is turned off', () =>
+testWith(etcd, openssl)('the name in a certificate is a user, unless that is turned off', () =>
   withFolder(async (folder) => {
     certify(folder, 'ca');
     for (const name of ['server', 'root', 'ann']) certify(folder, name, 'ca');

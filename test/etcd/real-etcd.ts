@@ -1,23 +1,23 @@
 /**
- * etcd itself, as a process. `make etcd-deps` installs it.
+ * etcd itself, as a process. `bin/install-tools.sh etcd` installs it.
  */
 
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { test } from 'uvu';
 import { freePort } from '../process/free-port.js';
+import { succeeds, testWith, tool } from '../requirements.js';
 import { etcdProgram } from './etcd-programs.js';
 
-function isInstalled(program: 'etcd' | 'etcdctl', word: string): boolean {
-  if (spawnSync(etcdProgram(program), [word]).status === 0) return true;
-  console.warn(`skipped: ${program} is not installed (make etcd-deps)`);
-  return false;
-}
+/** The server, and `etcdctl`. */
+export const etcd = tool(
+  'etcd',
+  'etcd',
+  () => succeeds(etcdProgram('etcd'), '--version') && succeeds(etcdProgram('etcdctl'), 'version'),
+);
 
 /** Like `test`, but skips it if etcd is missing. */
-export const testWithEtcd =
-  isInstalled('etcd', '--version') && isInstalled('etcdctl', 'version') ? test : test.skip;
+export const testWithEtcd = testWith(etcd);
 
 /** Runs `etcdctl`. @returns what it printed. */
 export async function etcdctl(...words: string[]): Promise<string> {
@@ -65,12 +65,12 @@ export class RealEtcd {
     flags: Flags = { 'max-request-bytes': '8000000' },
     program = etcdProgram('etcd'),
   ): Promise<RealEtcd> {
-    const etcd = new RealEtcd(program, data, [await freePort(), await freePort()], flags);
-    await etcd.start();
-    return etcd;
+    const server = new RealEtcd(program, data, [await freePort(), await freePort()], flags);
+    await server.start();
+    return server;
   }
 
-  /** Starts the system's own etcd, which may be older than that of `make etcd-deps`. */
+  /** Starts the system's own etcd, which may be older than that of bin/install-tools.sh. */
   static startOld(data: string): Promise<RealEtcd> {
     return RealEtcd.start(data, undefined, 'etcd');
   }
@@ -85,15 +85,15 @@ export class RealEtcd {
 
   /** Starts it again, with the same address. */
   async start(): Promise<void> {
-    const etcd = spawn(this.#program, this.#words, { stdio: ['ignore', 'ignore', 'pipe'] });
-    this.#process = etcd;
+    const child = spawn(this.#program, this.#words, { stdio: ['ignore', 'ignore', 'pipe'] });
+    this.#process = child;
     await new Promise<void>((resolve, reject) => {
       let log = '';
-      etcd.stderr.on('data', (bytes) => {
+      child.stderr.on('data', (bytes) => {
         log += bytes;
         if (/ready to serve client requests|serving (?:insecure )?client/i.test(log)) resolve();
       });
-      etcd.once('exit', () => reject(new Error(`etcd ended:\n${log}`)));
+      child.once('exit', () => reject(new Error(`etcd ended:\n${log}`)));
     });
   }
 

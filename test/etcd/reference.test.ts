@@ -1,12 +1,14 @@
 /**
  * Sends the same random calls to Quorate and to etcd itself, and compares the answers, errors and
  * watch events field by field. At the end the hashes of the keys must be equal, also after a
- * restart and in an etcd that starts from Quorate's snapshot. `make etcd-deps` installs etcd. SEED
- * and COUNT choose other calls, and more.
+ * restart and in an etcd that starts from Quorate's snapshot. SEED and COUNT choose other calls,
+ * and more.
  *
  * All differences are listed: in `differences` below, at the head of random-calls.ts, in its
  * ranges, and in `WatchRecorder`.
  */
+
+// long: thousands of calls to etcd and to Quorate
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,5 +1,5 @@
 /**
- * Runs each fuzzer briefly, with a fixed seed. `make fuzz` runs them for longer.
+ * Runs each fuzzer briefly, with a fixed seed. run.ts runs them for longer.
  */
 
 import { test } from 'uvu';

@@ -2,10 +2,12 @@
  * Servers on one network find each other without configured addresses: by mDNS, with real packets.
  */
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { inLab } from './lab.js';
-import { Lacking } from './system-tool.js';
+import { labRequirements } from './lab-requirements.js';
+
+const test = testWith(...labRequirements);
 
 test(
   'with EXPECT alone a server finds the cluster that there is, by mDNS',
@@ -30,7 +32,6 @@ test(
     const voting = lab.untilVoters(3).then(() => null);
     const why = await Promise.race([voting, ended]);
     voting.catch(() => {}); // The servers have ended, and said why.
-    if (why?.includes('not built')) throw new Lacking(why);
     assert.is(why, null);
   }),
 );

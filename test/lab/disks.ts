@@ -5,7 +5,7 @@
  */
 
 import * as fs from 'node:fs';
-import { Lacking, runTool } from './system-tool.js';
+import { runTool } from './system-tool.js';
 
 /** Size of a disk. The file is sparse, so it takes only the space that is written. */
 const diskBytes = 4 * 1024 ** 3;
@@ -30,18 +30,14 @@ export class Disk {
     this.#folder = folder;
   }
 
-  /** Creates an empty disk and mounts it at a folder. @throws Lacking if unsupported. */
+  /** Creates an empty disk and mounts it at a folder. */
   static async make(folder: string): Promise<Disk> {
     const disk = new Disk(folder);
     fs.writeFileSync(disk.#image, '');
     fs.truncateSync(disk.#image, diskBytes);
     fs.mkdirSync(folder);
-    try {
-      await runTool('mkfs.ext4', ['-q', '-F', disk.#image]);
-      await disk.#mount();
-    } catch (error) {
-      throw new Lacking(`this machine has no disks to cut: ${(error as Error).message}`);
-    }
+    await runTool('mkfs.ext4', ['-q', '-F', disk.#image]);
+    await disk.#mount();
     return disk;
   }
 

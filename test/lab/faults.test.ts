@@ -3,11 +3,14 @@
  * stays, the majority continues, the minority refuses requests, and all agree after the fault.
  */
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { sample } from '../soak.js';
 import { inLab } from './lab.js';
 import { assertRecords } from './lab-records.js';
+import { labRequirements } from './lab-requirements.js';
+
+const test = testWith(...labRequirements);
 
 const quick = ['--stabilisation', '300'];
 

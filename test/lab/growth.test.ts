@@ -4,9 +4,12 @@
 
 // soak only: process/cluster grows a cluster too
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { inLab } from './lab.js';
+import { labRequirements } from './lab-requirements.js';
+
+const test = testWith(...labRequirements);
 
 test(
   'from one to three to five across hosts, each started by make run-server',

@@ -4,11 +4,14 @@
 
 // soak only: lab/faults and process/cluster kill servers too
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { runKills } from './kills.js';
 import { inLab } from './lab.js';
+import { labRequirements } from './lab-requirements.js';
 import { steadyLoad } from './trial.js';
+
+const test = testWith(...labRequirements);
 
 test(
   'servers that are killed every two seconds lose nothing',

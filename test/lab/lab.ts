@@ -11,8 +11,7 @@ import { AgentProcess } from './agent-process.js';
 import { removeDisks } from './disks.js';
 import { LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';
 import { labFolder } from './namespaces.js';
-import { Network, whyNoLab } from './network.js';
-import { Lacking } from './system-tool.js';
+import { Network } from './network.js';
 
 /** The result of a command. */
 export interface CommandEnd {
@@ -213,20 +212,14 @@ export class Lab {
   }
 }
 
-/**
- * Runs a test in a lab of `count` servers. If this machine does not support that, the test prints
- * why it is skipped, and succeeds.
- */
+/** Runs a test in a lab of `count` servers. The test must state `labRequirements`. */
 export function inLab(count: number, body: (lab: Lab) => Promise<void>): () => Promise<void> {
   return async () => {
-    const lacking = await whyNoLab();
-    if (lacking !== null) return skip(lacking);
     const lab = await Lab.make(count);
     let hasFailed = false;
     try {
       await body(lab);
     } catch (error) {
-      if (error instanceof Lacking) return skip(error.message);
       hasFailed = true;
       console.log(lab.trouble());
       throw error;
@@ -234,8 +227,4 @@ export function inLab(count: number, body: (lab: Lab) => Promise<void>): () => P
       await lab.remove(hasFailed);
     }
   };
-}
-
-function skip(why: string): void {
-  console.log(`lab: skipped: ${why}`);
 }

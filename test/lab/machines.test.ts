@@ -4,10 +4,13 @@
 
 // soak only: process/membership moves servers to other ports
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { inLab } from './lab.js';
 import { assertRecords } from './lab-records.js';
+import { labRequirements } from './lab-requirements.js';
+
+const test = testWith(...labRequirements);
 
 const quick = ['--stabilisation', '300'];
 

@@ -4,7 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { inLab, type Lab } from './lab.js';
+import { labRequirements } from './lab-requirements.js';
 import { packetFilter } from './packet-filter.js';
 
 const port = 7000;
@@ -47,7 +49,7 @@ async function open(lab: Lab, pairs: readonly string[]): Promise<readonly string
   return found;
 }
 
-test(
+testWith(...labRequirements)(
   'cuts are what they say, links come back with their routes, addresses change',
   inLab(2, async (lab) => {
     const { network } = lab;
@@ -80,16 +82,6 @@ test(
     // With 28 bytes of headers and 8 of data, 100 datagrams take 0.04 s at that rate. None is lost.
     assert.is(await arrive(lab, 1, 2, 100), 100);
     await network.limitRate(1, null);
-  }),
-);
-
-test(
-  'packets are delayed',
-  inLab(1, async (lab) => {
-    await lab.network.delay(1, 300);
-    assert.is(await arrive(lab, 1, 2), 0, 'it is still on its way');
-    await lab.network.delay(1, 0);
-    assert.is(await arrive(lab, 1, 2), 1);
   }),
 );
 

@@ -8,7 +8,7 @@
 
 import { inside, newLabName, pidsInside, removeNamespace, removeStale } from './namespaces.js';
 import { hardwareAddress, packetFilter } from './packet-filter.js';
-import { Lacking, runTool } from './system-tool.js';
+import { runTool } from './system-tool.js';
 
 /** Maximum time until a port forwards after its link is up, milliseconds. 1 s was observed. */
 const portMillis = 5000;
@@ -101,20 +101,6 @@ export class Network {
     const ports = [...this.#losses.keys()];
     this.#losses.clear();
     await this.#setFilters(ports);
-  }
-
-  /**
-   * Delays everything that a host sends; 0: no delay.
-   * @throws Lacking when the kernel has no netem.
-   */
-  async delay(host: number, millis: number): Promise<void> {
-    const netem = millis === 0 ? 'qdisc del dev eth0 root' : `qdisc replace dev eth0 root netem`;
-    const words = millis === 0 ? netem : `${netem} delay ${millis}ms`;
-    try {
-      await runTool('tc', ['-n', this.namespace(host), ...words.split(' ')]);
-    } catch (error) {
-      throw new Lacking(`this kernel cannot delay packets (netem): ${(error as Error).message}`);
-    }
   }
 
   /** Limits the sending rate of a host; null: no limit. Packets are lost after waiting 400 ms. */
@@ -231,18 +217,5 @@ async function tryOut(): Promise<string | null> {
     return null;
   } catch (error) {
     return (error as Error).message;
-  }
-}
-
-/** Why this machine cannot delay packets; null: it can. */
-export async function whyNoDelay(): Promise<string | null> {
-  const network = await Network.make(1);
-  try {
-    await network.delay(1, 1);
-    return null;
-  } catch (error) {
-    return (error as Error).message;
-  } finally {
-    await network.remove();
   }
 }

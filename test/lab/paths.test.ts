@@ -4,9 +4,12 @@
 
 // soak only: the simulator has such networks too
 
-import { test } from 'uvu';
+import { testWith } from '../requirements.js';
 import { inLab } from './lab.js';
 import { assertRecords } from './lab-records.js';
+import { labRequirements } from './lab-requirements.js';
+
+const test = testWith(...labRequirements);
 
 const quick = ['--stabilisation', '300'];
 

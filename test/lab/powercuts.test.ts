@@ -5,12 +5,15 @@
 // time limit: 180 s
 // runs alone: beside other files, a sync on these loop devices takes seconds, and servers time out
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { soak } from '../soak.js';
+import { testWith } from '../requirements.js';
+import { soakWith } from '../soak.js';
 import { inLab } from './lab.js';
+import { diskRequirements } from './lab-requirements.js';
 import { runPowerCuts } from './powercuts.js';
 import { steadyLoad } from './trial.js';
+
+const test = testWith(...diskRequirements);
 
 const load = { ...steadyLoad, clients: 3, seed: 1 };
 
@@ -25,7 +28,7 @@ test(
   }),
 );
 
-soak(
+soakWith(...diskRequirements)(
   'the check sees what servers lose that do not sync',
   inLab(5, async (lab) => {
     // After the first cut the servers never sync, so the second one must lose records.

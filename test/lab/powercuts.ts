@@ -27,10 +27,7 @@ export const powerCutDefaults = Object.freeze({ syncs: true, allEveryMillis: 20_
 
 const noSyncs = fileURLToPath(new URL('./no-syncs.mjs', import.meta.url));
 
-/**
- * @throws Lacking when this machine does not support such disks; Error when a safety guarantee is
- * broken, or the cluster does not recover.
- */
+/** @throws Error when a safety guarantee is broken, or the cluster does not recover. */
 export async function runPowerCuts(
   lab: Lab,
   options: PowerCutOptions,

@@ -4,11 +4,14 @@
 
 // soak only: process/repair damages a log too
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { inLab } from './lab.js';
+import { labRequirements } from './lab-requirements.js';
 import { rotDefaults, runRot } from './rot.js';
 import { steadyLoad } from './trial.js';
+
+const test = testWith(...labRequirements);
 
 test(
   'servers whose bits turn start over, and nothing is lost or read wrong',

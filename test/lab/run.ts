@@ -1,7 +1,7 @@
 /**
  * The lab's command. Without a scenario it runs all tests; with a name, only that scenario.
  * `storm`, `kills`, `powercuts`, `rot` and `calm` run for a given time. `numbers`, `deaths` and
- * `many` measure. If this machine does not support labs, it prints why, and succeeds.
+ * `many` measure. If this machine does not support labs, it prints why, and fails.
  *
  *   --scenario NAME
  *   --seconds N  --seed N                     `storm`, `kills`, `powercuts`, `rot`
@@ -23,13 +23,12 @@ import { runKills } from './kills.js';
 import { Lab } from './lab.js';
 import { type Many, manyDefaults, measureMany } from './many.js';
 import { manyText } from './many-report.js';
-import { whyNoDelay, whyNoLab } from './network.js';
+import { whyNoLab } from './network.js';
 import { type Assembly, measureAssembly, summary } from './numbers.js';
 import { powerCutDefaults, runPowerCuts } from './powercuts.js';
 import { rotDefaults, runRot } from './rot.js';
 import { Storm, type StormOptions, stormDefaults } from './storm.js';
 import { type FaultKind, faultKinds } from './storm-faults.js';
-import { Lacking } from './system-tool.js';
 import { steadyLoad, type TrialOptions, type TrialReport } from './trial.js';
 
 const runner = fileURLToPath(new URL('../run.ts', import.meta.url));
@@ -49,10 +48,10 @@ function sizesOf(text: string): readonly number[] {
   return sizes;
 }
 
-/** Runs the tests of the lab, also those that `make test` leaves to the soak. */
+/** Runs the tests of the lab, also those that `make test-long` leaves to the soak. */
 function runTests(filter: string): number {
   // Two at a time, because each one runs up to six servers under load.
-  const words = ['--import', 'tsx', runner, '--jobs', '2', filter];
+  const words = ['--import', 'tsx', runner, '--strict', '--jobs', '2', filter];
   const env = { ...process.env, SOAK: '1' };
   const { status } = spawnSync(process.execPath, words, { stdio: 'inherit', env });
   return status ?? 1;
@@ -90,10 +89,6 @@ async function inNewLab(
     isWell = await work(lab);
     return isWell ? 0 : 1;
   } catch (error) {
-    if (error instanceof Lacking) {
-      console.log(`lab: skipped: ${error.message}`);
-      return 0;
-    }
     console.log(lab.trouble());
     console.log(`\n${what} failed: ${error instanceof Error ? error.message : error}`);
     return 1;
@@ -218,10 +213,10 @@ async function main(): Promise<number> {
       count: { type: 'string' },
     },
   });
-  const lacking = await whyNoLab();
-  if (lacking !== null) {
-    console.log(`lab: skipped: ${lacking}\n\n0 passed, 0 failed`);
-    return 0;
+  const obstacle = await whyNoLab();
+  if (obstacle !== null) {
+    console.error(`the lab cannot run here: ${obstacle}`);
+    return 1;
   }
   const { scenario } = values;
   if (scenario === 'storm') {
@@ -255,8 +250,6 @@ async function main(): Promise<number> {
     ]);
     throw new BadWord(`no scenario is named ${scenario}; there are ${[...names].join(', ')}`);
   }
-  const noDelay = await whyNoDelay();
-  if (noDelay !== null) console.log(`lab: skipped in part: ${noDelay}`);
   return runTests(`lab/${scenario}`);
 }
 

@@ -4,10 +4,13 @@
 
 // runs alone: beside other tests, the share of time with appends measures the machine's load
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { inLab } from './lab.js';
+import { labRequirements } from './lab-requirements.js';
 import { Storm, stormDefaults } from './storm.js';
+
+const test = testWith(...labRequirements);
 
 test(
   'a storm of 25 seconds loses nothing, and the cluster serves most of the time',

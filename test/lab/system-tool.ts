@@ -1,12 +1,9 @@
 /**
  * Runs the system tools of the lab (ip, tc, mount, …), each with a timeout. Their error output
- * becomes the message of the error. Missing features of the machine have their own error class.
+ * becomes the message of the error.
  */
 
 import { execFile } from 'node:child_process';
-
-/** This machine lacks a feature. The scenario is skipped with this message. */
-export class Lacking extends Error {}
 
 /** Timeout of every call, milliseconds. The kernel answers immediately or never. */
 const toolMillis = 10_000;
@@ -21,7 +18,7 @@ export function runTool(
     const child = execFile(file, words, { timeout: toolMillis }, (error, out, reported) => {
       if (error === null) return resolve(out);
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') {
-        return reject(new Error(`${file} is not installed (make lab-deps)`));
+        return reject(new Error(`${file} is not installed (bin/install-tools.sh lab)`));
       }
       const why = reported.trim().split('\n')[0] || error.message;
       reject(new Error(`${file} ${words.join(' ')}: ${why}`));

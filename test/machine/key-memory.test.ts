@@ -3,6 +3,8 @@
  * leave are closed, what is compacted away goes, and history has a bound.
  */
 
+// long: it builds large stores
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -4,6 +4,8 @@
  * from a snapshot. The seeds of a failure are in its message.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

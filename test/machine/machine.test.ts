@@ -2,6 +2,8 @@
  * The machine as a whole: order of entries, judgement of commands, repeats, determinism.
  */
 
+// long: 10,000 random commands, several times
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AssertionError } from '../../src/base/assert.js';

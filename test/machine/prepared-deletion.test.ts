@@ -3,6 +3,8 @@
  * on a machine that has not prepared it.
  */
 
+// long: it builds large stores
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Command } from '../../src/machine/commands/commands.js';

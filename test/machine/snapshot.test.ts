@@ -3,6 +3,8 @@
  * made of its rows is the same machine. The seeds of a failure are in its message.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

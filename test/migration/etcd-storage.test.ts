@@ -3,6 +3,8 @@
  * test/etcd/reference.test.ts compares both with etcd itself.
  */
 
+// short: it needs no other system
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Steps } from '../../src/front/etcd/etcd-context.js';

@@ -1,6 +1,6 @@
 /**
  * The model checker on a small bound: nothing breaks, and what is broken on purpose is found, with
- * the way there. The long runs are `make model`. It runs in processes of its own, for the sources
+ * the way there. The long runs are in run.ts. It runs in processes of its own, for the sources
  * that it loads are not quite those on disk and would spoil the coverage of others.
  */
 

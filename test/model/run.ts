@@ -1,5 +1,5 @@
 /**
- * `make model`: explores the named worlds and prints how far it got.
+ * Explores the named worlds and prints how far it got.
  *
  * Usage: node --import tsx --import ./test/model/register.ts test/model/run.ts [WORLD …]
  * STATES=n and SECONDS=n bound each world.

@@ -1,6 +1,6 @@
 /**
  * Mutants of etcd's Maintenance and Cluster services, and of its rules for transactions and the
- * history. Some of their killers need etcd (`make etcd-deps`).
+ * history. Some of their killers need etcd (`bin/install-tools.sh etcd`).
  */
 
 import type { Mutant } from './mutant.js';

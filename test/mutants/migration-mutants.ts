@@ -1,6 +1,6 @@
 /**
  * Mutants of the migration from etcd and ZooKeeper. Most of their killers need these programs
- * (`make etcd-deps zookeeper-deps`).
+ * (`bin/install-tools.sh etcd zookeeper`).
  */
 
 import type { Mutant } from './mutant.js';

@@ -9,20 +9,19 @@ import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { suite } from 'uvu';
+import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { terminal, testWith } from '../requirements.js';
 import {
   assertLines,
   quorate as bare,
   type CommandOptions,
   type Outcome,
   quorateOnTerminal,
-  terminalMaker,
 } from './commands.js';
 import { freePort } from './free-port.js';
 import { type ServerProcess, Servers } from './servers.js';
 
-const test = suite('the command line');
 let servers: Servers;
 let targets = '';
 
@@ -149,11 +148,9 @@ test('transfer-leader moves the leader, and refuses who cannot lead', async () =
   await refused(['members', 'remove', 'nobody'], 1, /no member is named "nobody"; .*server1/);
 });
 
-test('the shell on a terminal completes names and keeps a history', async () => {
-  if (spawnSync(terminalMaker, ['--version']).status !== 0) {
-    console.log('skipped: there is no script command to make a terminal');
-    return;
-  }
+const testOnTerminal = testWith(terminal);
+
+testOnTerminal('the shell on a terminal completes names and keeps a history', async () => {
   const history = path.join(servers.folder, 'history');
   const keys = [
     { after: 'quorate> ', type: 'sta' },
@@ -168,11 +165,7 @@ test('the shell on a terminal completes names and keeps a history', async () => 
   assert.is(fs.readFileSync(history, 'utf8'), 'status\n');
 });
 
-test('Ctrl-C ends a watch in the shell on a terminal, and the shell goes on', async () => {
-  if (spawnSync(terminalMaker, ['--version']).status !== 0) {
-    console.log('skipped: there is no script command to make a terminal');
-    return;
-  }
+testOnTerminal('Ctrl-C ends a watch in the shell, and the shell goes on', async () => {
   const keys = [
     { after: 'quorate> ', type: 'put tide low\r' },
     { after: 'quorate> ', type: 'watch tide --revision 1\r' },

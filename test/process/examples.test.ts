@@ -5,16 +5,20 @@
 
 // time limit: 240 s
 
-import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { findPython, testWith, tool } from '../requirements.js';
 import { freePort } from './free-port.js';
 import { type ServerProcess, Servers, within } from './servers.js';
 
 const waitMillisMax = 60_000;
+
+const python = findPython('kazoo') ?? '';
+const testWithKazoo = testWith(tool('kazoo', 'zookeeper', () => python !== ''));
 
 const servers = new Servers(['--expect', '3']);
 const programs = new Set<ChildProcess>();
@@ -262,16 +266,14 @@ test('rate limiter: all servers together allow exactly the limit in each window'
   assert.is(await brief.ask('/bob'), 200, 'a new window has begun');
 });
 
-/** Debian's Python, if `make etcd-deps` has installed gRPC for it. */
-const python = '/usr/bin/python3';
-const hasPython = spawnSync(python, ['-c', 'import grpc_tools.protoc, grpc']).status === 0;
-if (!hasPython) console.warn('skipped: gRPC for Python is not installed (make etcd-deps)');
+const grpcPython = findPython('grpc_tools.protoc', 'grpc');
+const testWithPython = testWith(tool('gRPC for Python', 'grpc', () => grpcPython !== undefined));
 
-(hasPython ? test : test.skip)('worker.py does each job once, by gRPC', async () => {
+testWithPython('worker.py does each job once, by gRPC', async () => {
   const { folder, all } = servers;
   const run = async (server: number, ...words: readonly string[]): Promise<string> => {
     const env = { ...process.env, PYTHONPATH: folder, QUORATE_TARGETS: all[server]?.address };
-    return (await promisify(execFile)(python, words, { env })).stdout;
+    return (await promisify(execFile)(grpcPython as string, words, { env })).stdout;
   };
   const outputs = [`--python_out=${folder}`, `--grpc_python_out=${folder}`];
   await run(0, '-m', 'grpc_tools.protoc', '-I', 'docs', ...outputs, 'quorate.proto');
@@ -283,10 +285,14 @@ if (!hasPython) console.warn('skipped: gRPC for Python is not installed (make et
 
 /** Debian's libraries for Go. They are found by their folder, not as modules. */
 const goLibraries = '/usr/share/gocode';
-const hasGo = spawnSync('protoc-gen-go-grpc', ['--version']).status === 0;
-if (!hasGo) console.warn('skipped: gRPC for Go is not installed (make etcd-deps)');
+const testWithGo = testWith(
+  tool('go', 'grpc'),
+  tool('protoc', 'grpc'),
+  tool('protoc-gen-go-grpc', 'grpc'),
+  tool('gRPC for Go', 'grpc', () => existsSync(`${goLibraries}/src/google.golang.org/grpc`)),
+);
 
-(hasGo ? test : test.skip)('worker.go does each job once, by gRPC', async () => {
+testWithGo('worker.go does each job once, by gRPC', async () => {
   const { folder, all } = servers;
   const cwd = `${folder}/src/worker`;
   const run = async (server: number, program: string, ...words: string[]): Promise<string> => {
@@ -306,10 +312,7 @@ if (!hasGo) console.warn('skipped: gRPC for Go is not installed (make etcd-deps)
   assert.is(await run(0, './worker'), '');
 });
 
-const hasKazoo = spawnSync(python, ['-c', 'import kazoo']).status === 0;
-if (!hasKazoo) console.warn('skipped: kazoo is not installed (make zookeeper-deps)');
-
-(hasKazoo ? test : test.skip)("ZooKeeper's election: the candidates keep their order", async () => {
+testWithKazoo("ZooKeeper's election: the candidates keep their order", async () => {
   const candidates: Example[] = [];
   for (const file of ['zk-election.ts', 'zk_election.py', 'zk-election.ts']) {
     const candidate = new Example(file, 'it');

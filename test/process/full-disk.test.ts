@@ -8,20 +8,22 @@
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../src/base/errors.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { lockFolder } from '../../src/storage/folder/folder-lock.js';
+import { namespaces, root, testWith } from '../requirements.js';
 import { quorate } from './commands.js';
 import { recordsAt, type ServerProcess, Servers, statusAt, within } from './servers.js';
+
+const test = testWith(root, namespaces('--mount'));
 
 const mebibyte = 1024 * 1024;
 /** Commands of the system, for root. */
 const system = { mount: 'mount', unmount: 'umount' };
 
-/** A small file system of its own under a folder; null where only root could mount one. */
+/** A small file system of its own under a folder. */
 class SmallDisk {
   readonly folder: string;
 
@@ -29,12 +31,11 @@ class SmallDisk {
     this.folder = folder;
   }
 
-  static mount(folder: string, size: string): SmallDisk | null {
+  static mount(folder: string, size: string): SmallDisk {
     fs.mkdirSync(folder);
     const made = spawnSync(system.mount, ['-t', 'tmpfs', '-o', `size=${size}`, 'small', folder]);
-    if (made.status === 0) return new SmallDisk(folder);
-    console.log('skipped: only root can mount a small disk');
-    return null;
+    assert.is(made.status, 0, String(made.stderr));
+    return new SmallDisk(folder);
   }
 
   resize(size: string): void {
@@ -50,7 +51,6 @@ class SmallDisk {
 test('the only voter refuses writes while its disk is full, and takes them again', async () => {
   const servers = new Servers();
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '100m');
-  if (disk === null) return servers.stopAll();
   try {
     const server = await servers.place('small');
     await servers.start(server);
@@ -115,7 +115,6 @@ test('the only voter refuses writes while its disk is full, and takes them again
 test('a server starts again on a disk that is full to the last block', async () => {
   const servers = new Servers();
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '24m');
-  if (disk === null) return servers.stopAll();
   try {
     const server = await servers.place('small');
     await servers.start(server);
@@ -147,7 +146,6 @@ test('a server starts again on a disk that is full to the last block', async () 
 test('a leader whose disk fills hands over, and catches up when it has space', async () => {
   const servers = new Servers(['--stabilisation', '300']);
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '70m');
-  if (disk === null) return servers.stopAll();
   try {
     const small = await servers.place('small');
     await servers.start(small);

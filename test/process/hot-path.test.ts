@@ -10,13 +10,16 @@
 
 // time limit: 300 s
 
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LoadProcess } from '../bench/load-process.js';
 import type { Contender } from '../bench/peers/cluster.js';
 import { measurePoint, medianOf, type Point, type Sample } from '../bench/points.js';
 import { quorate } from '../bench/quorate-cluster.js';
 import { skeleton } from '../bench/skeleton/cluster.js';
+import { linux, testWith } from '../requirements.js';
+
+// The CPU time comes from /proc.
+const test = testWith(linux);
 
 /**
  * An append may cost so many times what the skeleton takes for it. It cost 2.8 to 4.0 times as much
@@ -50,7 +53,6 @@ test(`an append costs at most ${ratioMax} times what the skeleton takes for it`,
         if (round > 0 && serverMicros !== null) costs[at]?.push(serverMicros);
       }
     }
-    if (costs[0]?.length === 0) return; // No /proc here: the cost is not known.
     const [own, bare] = costs.map(medianOf) as [number, number];
     const ratio = own / bare;
     const costsEach = `${own.toFixed(1)} µs an append, the skeleton ${bare.toFixed(1)} µs`;

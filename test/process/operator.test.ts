@@ -7,14 +7,14 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { suite } from 'uvu';
+import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { terminal, testWith } from '../requirements.js';
 import { assertLines, type Outcome, quorate, quorateOnTerminal } from './commands.js';
 import { type ServerProcess, Servers, within } from './servers.js';
 
 const program = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
 const quick = ['--stabilisation', '300'];
-const test = suite('operators');
 let servers: Servers;
 
 test.before(async () => {
@@ -182,7 +182,7 @@ test('a watch writes a line for each change, and goes on over a fail-over', asyn
   }
 });
 
-test('on a terminal a watch draws its picture in one place', async () => {
+testWith(terminal)('on a terminal a watch draws its picture in one place', async () => {
   const leader = await servers.leader();
   const words = ['members', '--watch', '-t', leader.address];
   const picture = quorateOnTerminal(words, [{ after: 'ADDRESSES', type: '\u0003' }]);

@@ -9,13 +9,15 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { zooKeeperJar } from '../zookeeper/real-zookeeper.js';
+import { gitClone, namespaces, terminal, testWith, tool } from '../requirements.js';
+import { zooKeeper, zooKeeperJar } from '../zookeeper/real-zookeeper.js';
 import { terminalMaker } from './commands.js';
 import { commandsOf, type ReadmeBlock, readmeBlocks } from './readme.js';
 import { Running } from './running.js';
 import { within } from './servers.js';
+
+const test = testWith(terminal, gitClone);
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-readme-'));
 const clone = path.join(folder, 'quorate');
@@ -85,11 +87,9 @@ function isForOtherClients({ section, language }: ReadmeBlock): boolean {
   return section === 'Quorate' && language === 'sh';
 }
 
-test("etcd's and ZooKeeper's commands write to that cluster", async () => {
-  if (!fs.existsSync(zooKeeperJar) || spawnSync('which', ['etcdctl']).status !== 0) {
-    console.log('skipped: etcdctl or ZooKeeper is not installed (make etcd-deps zookeeper-deps)');
-    return;
-  }
+const testWithClients = testWith(terminal, gitClone, tool('etcdctl', 'etcd'), zooKeeper);
+
+testWithClients("etcd's and ZooKeeper's commands write to that cluster", async () => {
   // The server that was killed may not be back yet.
   const targets = environment['QUORATE_TARGETS'] ?? 'localhost:5555,localhost:5556';
   // Debian's library lacks the script, which only starts this class.
@@ -124,17 +124,15 @@ test('Ctrl-C ends the cluster, and nothing is left', async () => {
   assert.equal(left, []);
 });
 
-test('the command for three machines starts a server that waits for the other two', async () => {
+/** A network of its own: there the ports are free, and no machine has the addresses. */
+const alone = ['--net', '--map-root-user'];
+const testAlone = testWith(terminal, gitClone, namespaces(...alone));
+
+testAlone('the command for three machines starts a server that waits for the others', async () => {
   const [secret, start] = readmeBlocks()
     .filter(({ section }) => section === 'Deploy')
     .flatMap(commandsOf) as [string, string];
   await run(clone, secret);
-  // A network of its own: there the ports are free, and no machine has the addresses.
-  const alone = ['--net', '--map-root-user'];
-  if (spawnSync('unshare', [...alone, 'true']).status !== 0) {
-    console.log('skipped: unshare cannot make a network here');
-    return;
-  }
   environment['COMMAND'] = start;
   const server = startOnTerminal(`unshare ${alone.join(' ')} sh -c "$COMMAND"`);
   await server.says('1 of 3 founding members found: server1');

@@ -10,6 +10,7 @@ import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { namespaces, root, terminal, testWith } from '../requirements.js';
 import { quorate, quorateOnTerminal } from './commands.js';
 import { freePort } from './free-port.js';
 import { fatalLevel, type LogLine, Servers, within } from './servers.js';
@@ -18,7 +19,7 @@ const program = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
 /** Programs of the system. */
 const pipeMaker = 'mkfifo';
 const namespaceMaker = 'unshare';
-const namespaces = ['--pid', '--mount-proc', '--fork', '--kill-child'];
+const isolation = ['--pid', '--mount-proc', '--fork', '--kill-child'];
 const { O_NONBLOCK, O_RDWR } = fs.constants;
 
 /** A pipe that is full: anyone who writes into it waits until someone reads. */
@@ -121,9 +122,7 @@ test('a server that is asked to stop with its first word ends', async () => {
   }
 });
 
-const hasNamespaces = spawnSync(namespaceMaker, [...namespaces, 'true']).status === 0;
-
-(hasNamespaces ? test : test.skip)(
+testWith(root, namespaces(...isolation))(
   'so does the first process of a container, at once',
   async () => {
     const servers = new Servers();
@@ -135,7 +134,7 @@ const hasNamespaces = spawnSync(namespaceMaker, [...namespaces, 'true']).status 
       '--listen',
       ':0',
     ];
-    const line = [...namespaces, process.execPath, program, ...words];
+    const line = [...isolation, process.execPath, program, ...words];
     const child = spawn(namespaceMaker, line, { stdio: 'ignore' });
     try {
       const exit = exitOf(child);
@@ -178,31 +177,37 @@ test('systemd hears that the server has started', async () => {
   }
 });
 
-test('on a terminal SIGHUP says that the window was closed: the server stops', async () => {
-  const servers = new Servers();
-  const data = path.join(servers.folder, 'a');
-  try {
-    const words = ['start', '--data', data, '--no-mdns', '--listen', ':0', '--id', 'a'];
-    const running = quorateOnTerminal(words, []);
-    const { pid } = await within(20_000, 'the lock', holderOf(data));
-    process.kill(pid, 'SIGHUP');
-    const { code, out } = await running;
-    assert.is(code, 0, out);
-    assert.match(out, /a: stop/);
-  } finally {
-    await servers.stopAll();
-  }
-});
+testWith(terminal)(
+  'on a terminal SIGHUP says that the window was closed: the server stops',
+  async () => {
+    const servers = new Servers();
+    const data = path.join(servers.folder, 'a');
+    try {
+      const words = ['start', '--data', data, '--no-mdns', '--listen', ':0', '--id', 'a'];
+      const running = quorateOnTerminal(words, []);
+      const { pid } = await within(20_000, 'the lock', holderOf(data));
+      process.kill(pid, 'SIGHUP');
+      const { code, out } = await running;
+      assert.is(code, 0, out);
+      assert.match(out, /a: stop/);
+    } finally {
+      await servers.stopAll();
+    }
+  },
+);
 
-test('the log is text on a terminal, JSON elsewhere, or what --log-format says', async () => {
-  const words = ['start', '--voters', '2'];
-  const text = /^\[\d{4}-\d\d-\d\dT[\d:.]+Z\] .*FATAL.* server1: voters \(2\) should be odd/;
-  const json = /^\{"level":60,"time":"\d{4}-\d\d-\d\dT[\d:.]+Z","name":"server1","msg":"voters/;
-  assert.match((await quorate(words)).err, json);
-  assert.match((await quorate([...words, '--log-format', 'text'])).err, text);
-  assert.match((await quorateOnTerminal(words, [])).out, text);
-  assert.match((await quorateOnTerminal([...words, '--log-format', 'json'], [])).out, json);
-});
+testWith(terminal)(
+  'the log is text on a terminal, JSON elsewhere, or what --log-format says',
+  async () => {
+    const words = ['start', '--voters', '2'];
+    const text = /^\[\d{4}-\d\d-\d\dT[\d:.]+Z\] .*FATAL.* server1: voters \(2\) should be odd/;
+    const json = /^\{"level":60,"time":"\d{4}-\d\d-\d\dT[\d:.]+Z","name":"server1","msg":"voters/;
+    assert.match((await quorate(words)).err, json);
+    assert.match((await quorate([...words, '--log-format', 'text'])).err, text);
+    assert.match((await quorateOnTerminal(words, [])).out, text);
+    assert.match((await quorateOnTerminal([...words, '--log-format', 'json'], [])).out, json);
+  },
+);
 
 test('warnings of libraries, and errors that nobody caught, are lines of the log', async () => {
   const servers = new Servers();

@@ -1,24 +1,24 @@
 /**
- * A cluster of each kept release (`make keep-release`) is upgraded to this build, server by server
- * and under load. Each version leads while the other follows, and this build reads the
- * release's snapshots and logs. The load comes from the release's own library. Clients of etcd and
- * ZooKeeper write too.
+ * A cluster of an older version (older-version.ts) is upgraded to this build, server by server and
+ * under load. Each version leads while the other follows, and this build reads the older one's
+ * snapshots and logs. The load comes from the older library. Clients of etcd and ZooKeeper write
+ * too.
  */
 
-// time limit: 180 s
+// time limit: 480 s
 
-import { execFileSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { test } from 'uvu';
+import { pathToFileURL } from 'node:url';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connectEtcd } from '../bench/peers/etcd-client.js';
 import { connectZooKeeper } from '../bench/peers/zookeeper-client.js';
+import { testWith } from '../requirements.js';
+import { buildOlderVersion, digestOfBuild, history } from './older-version.js';
 import { recordsAt, type ServerProcess, Servers } from './servers.js';
 
-const releases = fileURLToPath(new URL('releases', import.meta.url));
+const test = testWith(history);
+
 const flags = ['--stabilisation', '300', '--state-check', '500', '--snapshot-entries', '200'];
 
 /** Appends numbered records, and counts them in a key, until it is ended. No call may fail. */
@@ -74,11 +74,13 @@ async function useOtherProtocols(from: ServerProcess, to: ServerProcess, key: nu
   }
 }
 
-async function upgrade(release: string): Promise<void> {
+test('a cluster of the older version is upgraded under load, and loses nothing', async () => {
+  const older = buildOlderVersion();
+  const advice = 'this build is the older version: pin an earlier commit in older-version.ts';
+  assert.is.not(digestOfBuild(older), digestOfBuild('.'), advice);
   const servers = new Servers(flags);
-  execFileSync('tar', ['-xzf', release, '-C', servers.folder]);
-  const old = { program: join(servers.folder, 'package/bin/quorate.js') };
-  const library = pathToFileURL(join(servers.folder, 'package/dist/program/index.js')).href;
+  const old = { program: join(older, 'bin/quorate.js') };
+  const library = pathToFileURL(join(older, 'dist/program/index.js')).href;
   const { connect } = (await import(library)) as typeof import('../../src/index.js');
   let client: Client | null = null;
   try {
@@ -123,11 +125,6 @@ async function upgrade(release: string): Promise<void> {
     await client?.close();
     await servers.stopAll();
   }
-}
-
-for (const name of readdirSync(releases)) {
-  test(`a cluster of ${name} is upgraded under load, and loses nothing`, () =>
-    upgrade(join(releases, name)));
-}
+});
 
 test.run();

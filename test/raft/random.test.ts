@@ -29,12 +29,13 @@ test(`${seeds} seeds of faults: safety after every effect, progress after healin
     totals.cuts += world.checker.cuts;
     totals.commits += world.checker.commitMax;
   }
-  if (seeds === 1) return;
-  // A run in which nothing happened proves nothing.
-  assert.ok(totals.elections > seeds * 2, `elections: ${totals.elections}`);
-  assert.ok(totals.reads > seeds, `reads: ${totals.reads}`);
-  assert.ok(totals.cuts > seeds / 10, `cuts: ${totals.cuts}`);
-  assert.ok(totals.commits > seeds * 30, `commits: ${totals.commits}`);
+  if (seeds > 1) {
+    // A run in which nothing happened proves nothing.
+    assert.ok(totals.elections > seeds * 2, `elections: ${totals.elections}`);
+    assert.ok(totals.reads > seeds, `reads: ${totals.reads}`);
+    assert.ok(totals.cuts > seeds / 10, `cuts: ${totals.cuts}`);
+    assert.ok(totals.commits > seeds * 30, `commits: ${totals.commits}`);
+  }
 });
 
 test('doubled and reordered messages make no storm: at most three times the traffic', () => {

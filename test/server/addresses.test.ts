@@ -11,6 +11,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
+import { testWith } from '../requirements.js';
 import { within } from '../transport/transport-world.js';
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-addresses-'));
@@ -36,7 +37,11 @@ async function until(what: string, isSo: () => boolean): Promise<void> {
 const outside = Object.values(os.networkInterfaces())
   .flatMap((entries) => entries ?? [])
   .find(({ family, internal }) => family === 'IPv4' && !internal)?.address;
-if (outside === undefined) console.log('this machine has no network: no port can be published');
+const testWithNetwork = testWith({
+  name: 'a network',
+  advice: 'give the machine an IPv4 address besides loopback',
+  isMet: () => outside !== undefined,
+});
 
 /** Passes connections on, as a published port of a container does. */
 async function publish(port: number): Promise<{ port: number; [Symbol.dispose](): void }> {
@@ -57,8 +62,7 @@ async function publish(port: number): Promise<{ port: number; [Symbol.dispose]()
   };
 }
 
-test('a server learns its published port from the member that dialled it', async () => {
-  if (outside === undefined) return;
+testWithNetwork('a server learns its published port from the member that dialled it', async () => {
   await using first = await serve('first', { listen: '0.0.0.0:0', open: true });
   const port = Number(first.addresses[0]?.split(':').at(-1));
   using published = await publish(port);

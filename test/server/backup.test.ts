@@ -3,6 +3,8 @@
  * whatever went on meanwhile; a file that is not whole is refused, wherever it is damaged.
  */
 
+// long: it starts many servers
+
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';

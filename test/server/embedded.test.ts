@@ -3,6 +3,7 @@
  * servers when its own stops, and processes that end when their work is done.
  */
 
+// long: it starts many servers
 // time limit: 180 s
 
 import { spawn } from 'node:child_process';

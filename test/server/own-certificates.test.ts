@@ -16,6 +16,7 @@ import { ownCertificates, writeClientFiles } from '../../src/server/auth/own-cer
 import { createServer } from '../../src/server/embed.js';
 import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
 import { etcdctl, testWithEtcd } from '../etcd/real-etcd.js';
+import { openssl, testWith } from '../requirements.js';
 import { withFolder } from './with-folder.js';
 
 const [first, second] = [newSecretText(), newSecretText()];
@@ -32,7 +33,7 @@ function isValid(ca: string, cert: string, purpose: 'sslclient' | 'sslserver'): 
   }
 }
 
-test('a certificate counts only for its purpose, and only with the same secret', () =>
+testWith(openssl)('a certificate counts only for its purpose, and only with the same secret', () =>
   withFolder(async (folder) => {
     const ann = writeClientFiles(first, { name: 'ann', folder, days: 1 });
     const bob = writeClientFiles(second + first, { name: 'bob', folder, days: 36_500 });
@@ -57,7 +58,8 @@ test('a certificate counts only for its purpose, and only with the same secret',
     const key = readFileSync(ann.key, 'utf8');
     assert.throws(() => writeClientFiles(first, { name: 'ann', folder, days: 1 }), /exists/);
     assert.is(readFileSync(ann.key, 'utf8'), key);
-  }));
+  }),
+);
 
 test('a server renews its certificate after a while, and when its secret changes', () => {
   let now = Date.UTC(2030, 0);

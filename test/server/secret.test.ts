@@ -16,6 +16,7 @@ import {
 } from '../../src/server/config.js';
 import { exposureWarning } from '../../src/server/process/exposure.js';
 import { readSecretFile, secretIds, writeNewSecret } from '../../src/server/secret-file.js';
+import { root, testWith } from '../requirements.js';
 
 const key = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;
 
@@ -73,8 +74,7 @@ test('a file of ours that others may read or write is refused, with the way to m
   });
 });
 
-test('a file of another owner is that owner’s business, as containers have it', () => {
-  if (process.getuid?.() !== 0) return;
+testWith(root)('a file of another owner is that owner’s business, as containers have it', () => {
   inFolder((folder) => {
     const file = path.join(folder, 'secret.key');
     fs.writeFileSync(file, key, { mode: 0o644 });

@@ -11,14 +11,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { credentials } from '@grpc/grpc-js';
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import { accessFault, clientPathOf } from '../../src/transport/clients/http-access.js';
 import { GrpcClient } from '../front/grpc-client.js';
 import { freePort } from '../process/free-port.js';
+import { openssl, testWith } from '../requirements.js';
 import { certify } from './certificates.js';
+
+const test = testWith(openssl);
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-tls-'));
 const path = (name: string): string => join(folder, name);

@@ -2,6 +2,8 @@
  * Traces, from the built program through the real exporter to a small collector.
  */
 
+// long: it starts many servers
+
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { createRequire } from 'node:module';

@@ -3,6 +3,7 @@
  * told, with its file and what to do. Nothing is changed by looking.
  */
 
+// long: it damages a directory bit by bit
 // time limit: 3600 s
 
 import { createHash } from 'node:crypto';

@@ -3,6 +3,8 @@
  * violation. It also tests the simulator itself: the same seed gives exactly the same world in any
  * process.
  */
+
+// short: a sample of whole clusters
 // time limit: 900 s
 
 import { test } from 'uvu';

@@ -3,6 +3,8 @@
  * what is in front of it is as it was, and a power cut at any step leaves a log that opens.
  */
 
+// long: a power cut at every step
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -4,7 +4,7 @@
  */
 // time limit: 180 s
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   existsSync,
@@ -23,15 +23,14 @@ import {
   type FolderLockOptions,
   lockFolder,
 } from '../../src/storage/folder/folder-lock.js';
+import { namespaces, root, testWith } from '../requirements.js';
 
 const folders: string[] = [];
 const children: ChildProcess[] = [];
 
 /** What a container is to the lock: PIDs and a network of its own. */
-const namespaceMaker = 'unshare';
-const namespaces = ['--pid', '--net', '--fork', '--kill-child'];
-const inNamespaces = [namespaceMaker, ...namespaces];
-const hasNamespaces = spawnSync(namespaceMaker, [...namespaces, 'true']).status === 0;
+const isolation = ['--pid', '--net', '--fork', '--kill-child'];
+const inNamespaces = ['unshare', ...isolation];
 
 test.after(() => {
   for (const child of children) child.kill('SIGKILL');
@@ -140,7 +139,7 @@ test('after kill -9 of the holder the folder is free at once, however long its p
   }
 });
 
-(hasNamespaces ? test : test.skip)('a holder in another container is found', async () => {
+testWith(root, namespaces(...isolation))('a holder in another container is found', async () => {
   const folder = makeFolder();
   const { child, said } = await start(folder, inNamespaces);
   assert.is(said, 'held');

@@ -3,6 +3,8 @@
  * before that, and the reserve lets small things be written meanwhile.
  */
 
+// long: it fills many disks
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -4,6 +4,8 @@
  * nothing was thrown past everyone, and an honest peer is still linked.
  */
 
+// long: it waits for real timeouts
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

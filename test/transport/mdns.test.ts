@@ -5,7 +5,7 @@
 
 import { createSocket } from 'node:dgram';
 import { networkInterfaces } from 'node:os';
-import { test } from 'uvu';
+import { test as testAnywhere } from 'uvu';
 import * as assert from 'uvu/assert';
 import { generatePeerKey, peerIdOfKey } from '../../src/transport/api/peer-key.js';
 import type { Transport } from '../../src/transport/api/transport.js';
@@ -17,6 +17,7 @@ import {
 } from '../../src/transport/discovery/mdns.js';
 import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
 import { HandClock } from '../replica/hand-clock.js';
+import { testWith } from '../requirements.js';
 import { CollectedLog, Owner, realClock, within } from './transport-world.js';
 
 /** A port of our own, so that nobody else's mDNS on this machine takes part. */
@@ -65,7 +66,11 @@ async function multicastWorks(): Promise<boolean> {
 }
 
 const works = await multicastWorks();
-if (!works) console.log('multicast does not work on this machine: discovery itself is not tested');
+const test = testWith({
+  name: 'multicast',
+  advice: 'give the machine a route for 224.0.0.251',
+  isMet: () => works,
+});
 
 test('servers of one cluster name find each other, and no others, and not themselves', async () => {
   const [a, b, other] = await Promise.all([
@@ -76,7 +81,6 @@ test('servers of one cluster name find each other, and no others, and not themse
   const found = (from: Server, to: Server): boolean =>
     from.owner.reported.some((line) => line.startsWith(`discovered ${to.transport.self}`));
   try {
-    if (!works) return;
     await a.owner.until(() => found(a, b), 'b', 8000);
     await b.owner.until(() => found(b, a), 'a', 8000);
     const expected = `discovered ${b.transport.self} ${b.transport.addresses()[0]}`;
@@ -98,7 +102,6 @@ test('three find each other by their first question, long before the second', as
   const found = (from: Server, to: Server): boolean =>
     from.owner.reported.some((line) => line.startsWith(`discovered ${to.transport.self}`));
   try {
-    if (!works) return;
     for (const from of servers) {
       const others = servers.filter((other) => other !== from);
       // Measured: 40 ms; the rest is for a busy machine.
@@ -109,7 +112,7 @@ test('three find each other by their first question, long before the second', as
   }
 });
 
-test('it asks three times in the first seconds, and no more once it is stopped', () => {
+testAnywhere('it asks three times in the first seconds, and no more once it is stopped', () => {
   for (const stopMillis of [Number.POSITIVE_INFINITY, 2000]) {
     const clock = new HandClock();
     const asked: number[] = [];
@@ -163,7 +166,6 @@ test('a lost answer costs a second, not an interval', async () => {
     return isDeaf ? [] : where;
   });
   try {
-    if (!works) return;
     await until('its own question', () => asked > 0);
     const before = asked;
     const asking = await begin(young, () => where);
@@ -204,7 +206,6 @@ test('a server is found where its announcement came from, whatever it announces'
   };
   const running = [await begin('bridges'), await begin('bridges')];
   try {
-    if (!works) return;
     const both = new Promise<void>((resolve) => done.push(() => found.size === 2 && resolve()));
     await within(both, 'each other', 8000);
     const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
@@ -220,7 +221,7 @@ test('a server is found where its announcement came from, whatever it announces'
   }
 });
 
-test('without a route for multicast, start succeeds and warns once', async () => {
+testAnywhere('without a route for multicast, start succeeds and warns once', async () => {
   const { log, transport } = await start('alone', 'red');
   const warnings = log.lines.filter((line) => line.level === 'warn').length;
   assert.ok(warnings <= 1, `${warnings} warnings`);

@@ -3,6 +3,8 @@
  * a process whose transport is stopped ends by itself.
  */
 
+// long: it waits for real timeouts
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';

@@ -9,17 +9,16 @@ import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
-import { suite } from 'uvu';
+import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { generatePeerKey } from '../../src/transport/api/peer-key.js';
 import type { ClientStream, Transport } from '../../src/transport/api/transport.js';
 import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
 import { corkConnection } from '../../src/transport/patches/cork.js';
 import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+import { ipv6, testWith } from '../requirements.js';
 import { rejection } from './contract-world.js';
 import { CollectedLog, Owner, realClock, within } from './transport-world.js';
-
-const test = suite('sockets');
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
@@ -37,14 +36,8 @@ async function start(
   return { transport, owner };
 }
 
-test('every kind of listener is reached by the addresses that lead to it', async () => {
-  const rows: [string, readonly string[]][] = [
-    ['127.0.0.1', ['127.0.0.1', 'localhost']],
-    ['::1', ['[::1]']],
-    ['0.0.0.0', ['127.0.0.1', 'localhost']],
-    ['::', ['[::1]', '127.0.0.1']],
-    ['localhost', ['localhost']],
-  ];
+/** @param rows a host to listen on, and the names that must lead to it */
+async function assertReached(rows: readonly [string, readonly string[]][]): Promise<void> {
   const prober = await start('127.0.0.1');
   for (const [host, ways] of rows) {
     const { transport } = await start(host);
@@ -56,7 +49,21 @@ test('every kind of listener is reached by the addresses that lead to it', async
     await within(transport.stop(), 'stop');
   }
   await within(prober.transport.stop(), 'stop');
-});
+}
+
+test('every kind of listener is reached by the addresses that lead to it', () =>
+  assertReached([
+    ['127.0.0.1', ['127.0.0.1', 'localhost']],
+    ['0.0.0.0', ['127.0.0.1', 'localhost']],
+    ['localhost', ['localhost']],
+  ]));
+
+testWith(ipv6)('so is every kind of listener on IPv6', () =>
+  assertReached([
+    ['::1', ['[::1]']],
+    ['::', ['[::1]', '127.0.0.1']],
+  ]),
+);
 
 test('of two connections that were dialled at once, one is left after a while', async () => {
   const log = new CollectedLog();

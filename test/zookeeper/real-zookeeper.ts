@@ -1,5 +1,5 @@
 /**
- * ZooKeeper itself, as a process. `make zookeeper-deps` installs it.
+ * ZooKeeper itself, as a process. `bin/install-tools.sh zookeeper` installs it.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -7,8 +7,8 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { test } from 'uvu';
 import { freePort } from '../process/free-port.js';
+import { findPrograms, testWith, tool } from '../requirements.js';
 import { askWord } from './zk-client.js';
 
 /** Debian's ZooKeeper, with its client. */
@@ -17,10 +17,15 @@ export const zooKeeperJar = '/usr/share/java/zookeeper.jar';
 /** Options with which Java starts fast and takes little memory. */
 export const lightJava = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xshare:auto'];
 
-if (!existsSync(zooKeeperJar)) console.warn('skipped: ZooKeeper is missing (make zookeeper-deps)');
+/** The library, and Java. */
+export const zooKeeper = tool(
+  'ZooKeeper',
+  'zookeeper',
+  () => existsSync(zooKeeperJar) && findPrograms('java').length > 0,
+);
 
 /** Like `test`, but skips it if ZooKeeper is missing. */
-export const testWithZooKeeper = existsSync(zooKeeperJar) ? test : test.skip;
+export const testWithZooKeeper = testWith(zooKeeper);
 
 /** A single ZooKeeper server. It is killed at the end of an `await using` block. */
 export class RealZooKeeper {

@@ -3,7 +3,7 @@
  * leader.
  */
 
-import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
@@ -17,12 +17,12 @@ import { protocolOf } from '../../src/transport/clients/new-connection.js';
 import { javaName, zooKeeperFault } from '../../src/transport/clients/zookeeper-access.js';
 import { portOf } from '../../src/wire/bytes/addresses.js';
 import { freePort } from '../process/free-port.js';
+import { findPython, openssl, testWith, tool } from '../requirements.js';
 import { withFolder } from '../server/with-folder.js';
 import { askWord, helloFrame, ZkClient } from './zk-client.js';
 
-const python = '/usr/bin/python3';
-const hasKazoo = spawnSync(python, ['-c', 'import kazoo, puresasl']).status === 0;
-if (!hasKazoo) console.warn('skipped: kazoo is not installed (make zookeeper-deps)');
+const python = findPython('kazoo', 'puresasl');
+const kazoo = tool('kazoo', 'zookeeper', () => python !== undefined);
 
 function start(folder: string, options: ServerOptions = {}) {
   const data = join(folder, options.id ?? 'data');
@@ -45,7 +45,7 @@ function certify(folder: string): ServerOptions {
   return { certFile, keyFile, trustedCaFile: join(folder, 'ca.crt') };
 }
 
-test('with trusted authorities only their clients are served, on both ports', () =>
+testWith(openssl)('with trusted authorities only their clients are served, on both ports', () =>
   withFolder(async (folder) => {
     const further = `127.0.0.1:${await freePort()}`;
     await using server = await start(folder, { ...certify(folder), zookeeperListen: [further] });
@@ -62,16 +62,17 @@ test('with trusted authorities only their clients are served, on both ports', ()
       assert.equal(identities, ['ip:127.0.0.1', 'x509:CN=client,O=A\\, B,C=DE']);
       client.close();
     }
-  }));
+  }),
+);
 
-(hasKazoo ? test : test.skip)('kazoo takes a lock, and logs in by SASL and by TLS', () =>
+testWith(kazoo, openssl)('kazoo takes a lock, and logs in by SASL and by TLS', () =>
   withFolder(async (folder) => {
     const zookeeperJaasFile = join(folder, 'jaas.conf');
     writeFileSync(zookeeperJaasFile, 'Server { Module required user_ann="a\\"b"; };');
     const options = { ...certify(folder), zookeeperOpen: true, zookeeperJaasFile };
     await using server = await start(folder, options);
     const words = ['test/zookeeper/clients.py', server.addresses[0] ?? '', folder];
-    const { stdout } = await promisify(execFile)(python, words, { timeout: 60_000 });
+    const { stdout } = await promisify(execFile)(python as string, words, { timeout: 60_000 });
     assert.equal(stdout.trim().split('\n'), [
       '(3, 8, 4)',
       "[('sasl', 'ann')]",

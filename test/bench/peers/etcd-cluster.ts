@@ -141,7 +141,7 @@ async function placeOf(number: number): Promise<Place> {
   return { name: `etcd${number}`, client: `127.0.0.1:${client}`, peer: `127.0.0.1:${peer}` };
 }
 
-/** The etcd of `make etcd-deps`, or else the one on the PATH. */
+/** The etcd of bin/install-tools.sh, or else the one on the PATH. */
 export const etcd: Contender = {
   system: 'etcd',
   name: 'etcd',

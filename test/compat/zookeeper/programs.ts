@@ -9,7 +9,7 @@ import { ZkClient } from '../../zookeeper/zk-client.js';
 import type { Request } from '../../zookeeper/zk-codec.js';
 import type { Stage } from '../stage.js';
 
-/** Where `make compat-deps` puts the sources of these clients. */
+/** Where bin/install-tools.sh puts the sources of these clients. */
 export const sources = join(homedir(), '.cache/quorate/zookeeper');
 
 /** Sends one request to a running server, in a new session. */

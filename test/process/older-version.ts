@@ -1,0 +1,62 @@
+/**
+ * The version from which upgrade.test.ts upgrades. It is built from the history of this repository,
+ * with its own packages, and kept in the user's cache.
+ */
+
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { type Requirement, succeeds } from '../requirements.js';
+
+/** CONTRIBUTING.md says when to move it. */
+const pinnedCommit = '8f87c4cafba327661c10d5e7100c315e54aeaa23';
+
+const cache = join(homedir(), '.cache/quorate/versions');
+
+/** A shallow clone lacks the commit, and so does an archive. */
+export const history: Requirement = {
+  name: `commit ${pinnedCommit.slice(0, 8)}`,
+  advice: 'use a git clone with all history: git fetch --unshallow',
+  isMet: () => succeeds('git', 'cat-file', '-e', `${pinnedCommit}^{commit}`),
+};
+
+/** Builds it, unless it is in the cache. @returns a directory with its bin and dist/program */
+export function buildOlderVersion(): string {
+  const directory = join(cache, pinnedCommit);
+  if (existsSync(directory)) return directory;
+  mkdirSync(cache, { recursive: true });
+  const work = mkdtempSync(join(cache, 'building-'));
+  const [source, built] = [join(work, 'source'), join(work, 'built')];
+  try {
+    execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', '.', source]);
+    execFileSync('git', ['checkout', '--quiet', pinnedCommit], { cwd: source });
+    execFileSync('make', ['build'], { cwd: source, stdio: 'inherit' });
+    for (const part of ['package.json', 'bin', 'dist/program']) {
+      cpSync(join(source, part), join(built, part), { recursive: true });
+    }
+    // The cache never holds half a build. Another run may have finished first.
+    if (!existsSync(directory)) renameSync(built, directory);
+    return directory;
+  } finally {
+    rmSync(work, { recursive: true });
+  }
+}
+
+/** Equal for equal programs. The names of the files that main.js imports contain their hashes. */
+export function digestOfBuild(directory: string): string {
+  const hash = createHash('sha256');
+  for (const file of ['bin/quorate.js', 'dist/program/main.js']) {
+    hash.update(readFileSync(join(directory, file)));
+  }
+  return hash.digest('hex');
+}
