@@ -1,5 +1,5 @@
 /**
- * The simulator within `make check`. It runs seeds that once failed and some others, without any
+ * The simulator within `make test`. It runs seeds that once failed and some others, without any
  * violation. It also tests the simulator itself: the same seed gives exactly the same world in any
  * process.
  */
