@@ -11,12 +11,15 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { promisify } from 'node:util';
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith } from '../requirements.js';
 import { sample } from '../soak.js';
 import { inLab, type Lab } from './lab.js';
 import { assertRecords } from './lab-records.js';
+import { labRequirements } from './lab-requirements.js';
 import { type LabServer, plainEnvironment, program } from './lab-server.js';
+
+const test = testWith(...labRequirements);
 
 const rounds = Number(process.env['ROUNDS'] ?? sample(1, 20));
 const command = { byMake: true, mdns: true } as const;

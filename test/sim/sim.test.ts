@@ -1,8 +1,10 @@
 /**
- * The simulator within `make check`. It runs seeds that once failed and some others, without any
+ * The simulator within `make test`. It runs seeds that once failed and some others, without any
  * violation. It also tests the simulator itself: the same seed gives exactly the same world in any
  * process.
  */
+
+// short: a sample of whole clusters
 // time limit: 900 s
 
 import { test } from 'uvu';
