@@ -218,7 +218,7 @@ export const gossipMutants: readonly Mutant[] = [
     file: 'src/transport/discovery/mdns.ts',
     from: 'const againMillis: readonly number[] = [250, 500, 750, 1000, 3000];',
     to: 'const againMillis: readonly number[] = [];',
-    killer: { file: 'transport/mdns.test.ts', test: 'it asks three times in the first seconds' },
+    killer: { file: 'transport/mdns.test.ts', test: 'it asks several times in the first seconds' },
     why: 'one lost datagram keeps servers apart for ten seconds',
   },
 ];

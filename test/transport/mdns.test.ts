@@ -23,8 +23,8 @@ import { HandClock } from '../replica/hand-clock.js';
 import { testWith } from '../requirements.js';
 import { CollectedLog, Owner, realClock, within } from './transport-world.js';
 
-/** A port of our own, so that nobody else's mDNS on this machine takes part. */
-const mdnsPort = 15_353;
+/** A port of our own, so that nobody else's mDNS takes part, not even another run of this file. */
+const mdnsPort = 15_000 + 2 * (process.pid % 2000);
 
 interface Server {
   readonly transport: Transport;
