@@ -25,6 +25,8 @@ export interface LabStart {
   readonly mdns?: boolean;
   /** EXPECT: the number of servers that create the cluster together. */
   readonly expect?: number;
+  /** CLUSTER; only with `byMake`. @default the program's */
+  readonly cluster?: string;
   /** Further flags of `quorate start`; not with `byMake`. */
   readonly flags?: readonly string[];
   /** Flags of Node itself; not with `byMake`. */
@@ -244,12 +246,13 @@ export class LabServer {
     ];
   }
 
-  #makeWords({ peers = [], mdns = false, expect }: LabStart): readonly string[] {
+  #makeWords({ peers = [], mdns = false, expect, cluster }: LabStart): readonly string[] {
     return [
       ...['make', '-s', 'run-server', `SERVER_ID=${this.name}`, `PORT=${port}`],
       `DATA=${this.data}`,
       ...(peers.length > 0 ? [`PEERS=${peers.join(',')}`] : []),
       ...(mdns ? [] : ['MDNS=0']),
+      ...(cluster === undefined ? [] : [`CLUSTER=${cluster}`]),
       ...(expect === undefined ? [] : [`EXPECT=${expect}`]),
     ];
   }

@@ -22,7 +22,7 @@ import { type LabServer, plainEnvironment, program } from './lab-server.js';
 const test = testWith(...labRequirements);
 
 const rounds = Number(process.env['ROUNDS'] ?? sample(1, 20));
-const command = { byMake: true, mdns: true } as const;
+const command = { byMake: true, mdns: true, cluster: 'orders' } as const;
 const created = 'created a new, empty cluster';
 
 /** Starts five servers at the same moment, and waits until each says that it votes. */
@@ -108,7 +108,7 @@ test(
     await first.says(created);
     await second.start(command);
     await second.says('this server does not vote yet; the cluster now tolerates 0 failures');
-    await third.start({ mdns: true, flags: ['--leader'] });
+    await third.start({ mdns: true, flags: ['--leader', '--cluster', command.cluster] });
     for (const server of [first, second, third]) await server.says('another cluster has this name');
     for (const name of ['status', 'doctor']) {
       const { out } = await lab.quorate([name, '-t', first.address]);

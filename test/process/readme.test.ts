@@ -1,6 +1,7 @@
 /**
  * The README, as a newcomer follows it: every command and the program are run as they are printed,
- * in a copy of this repository, and must print what the README shows.
+ * in a copy of this repository, and must print what the README shows. Others check the rest:
+ * fresh-clone.ts runs `make test`, and lab/main-job.test.ts the commands for several machines.
  */
 
 // time limit: 300 s
@@ -23,7 +24,9 @@ const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-readme-'));
 const clone = path.join(folder, 'quorate');
 const program = path.join(folder, 'program');
 const temporary = path.join(folder, 'tmp');
-const environment: NodeJS.ProcessEnv = { ...process.env, TMPDIR: temporary, NO_COLOR: '1' };
+// The make that runs the tests must not pass on its options.
+const { MAKEFLAGS: _flags, MAKELEVEL: _level, ...inherited } = process.env;
+const environment: NodeJS.ProcessEnv = { ...inherited, TMPDIR: temporary, NO_COLOR: '1' };
 const servers: Running[] = [];
 const ctrlC = '\u0003';
 
@@ -65,14 +68,14 @@ function plain(text: string): string {
 test('every command of a newcomer works, and prints what the README shows', async () => {
   let printed = '';
   for (const block of readmeBlocks()) {
-    if (block.section === 'Deploy' || isForOtherClients(block)) continue;
+    if (!['Start', 'Use'].includes(block.section) || block.text === 'make test\n') continue;
     const cwd = block.section === 'Use' ? program : clone;
     if (block.language === 'js') fs.writeFileSync(path.join(program, 'backup.mjs'), block.text);
     else if (block.language === 'text') assert.is(plain(printed), plain(block.text));
     else {
       printed = '';
       for (const command of commandsOf(block)) {
-        if (command === 'npx quorate dev') await startCluster(command);
+        if (command === 'make cluster') await startCluster(command);
         else printed += await run(cwd, command);
         // Until a person has typed the next command, a slow machine has elected a leader, too.
         if (command.endsWith('kill-leader')) await run(clone, 'npx quorate range --timeout 60s');
@@ -84,7 +87,7 @@ test('every command of a newcomer works, and prints what the README shows', asyn
 });
 
 function isForOtherClients({ section, language }: ReadmeBlock): boolean {
-  return section === 'Quorate' && language === 'sh';
+  return section.startsWith('Compared') && language === 'sh';
 }
 
 const testWithClients = testWith(terminal, gitClone, tool('etcdctl', 'etcd'), zooKeeper);
