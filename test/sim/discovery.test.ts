@@ -73,7 +73,7 @@ simulate('a server that never comes back does not keep the others waiting', 3, (
 
 simulate('of two servers with one name, only one joins', seeds, (local) => {
   const servers = [add(local, 'a', 1), add(local, 'b', 2), add(local, 'b', 3)];
-  startAll(local, servers, 300);
+  startAll(local, servers, [1, 300][local.rng.below(2)]);
   assert.equal(clustersOf(servers), ['a,b', 'b']);
 });
 
