@@ -140,7 +140,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/replica/join/cluster-join.ts',
     from: " && !this.#hasFound('member') && !this.#hasFound('foreign')",
     to: '',
-    killer: { file: 'replica/cluster-join.test.ts', test: 'one peer waits and another rejects' },
+    killer: { file: 'replica/cluster-join.test.ts', test: 'rejects this server' },
     why: 'the operator is told to create a cluster although one exists',
   },
   {
