@@ -4,7 +4,6 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import {
   cpSync,
   existsSync,
@@ -52,11 +51,8 @@ export function buildOlderVersion(): string {
   }
 }
 
-/** Equal for equal programs. The names of the files that main.js imports contain their hashes. */
-export function digestOfBuild(directory: string): string {
-  const hash = createHash('sha256');
-  for (const file of ['bin/quorate.js', 'dist/program/main.js']) {
-    hash.update(readFileSync(join(directory, file)));
-  }
-  return hash.digest('hex');
+/** Comparing main.js is enough: the names of the files that it imports contain their hashes. */
+export function isSameBuild(one: string, other: string): boolean {
+  const main = (directory: string) => readFileSync(join(directory, 'dist/program/main.js'));
+  return main(one).equals(main(other));
 }

@@ -14,7 +14,7 @@ import type { Client } from '../../src/client/client.js';
 import { connectEtcd } from '../bench/peers/etcd-client.js';
 import { connectZooKeeper } from '../bench/peers/zookeeper-client.js';
 import { testWith } from '../requirements.js';
-import { buildOlderVersion, digestOfBuild, history } from './older-version.js';
+import { buildOlderVersion, history, isSameBuild } from './older-version.js';
 import { recordsAt, type ServerProcess, Servers } from './servers.js';
 
 const test = testWith(history);
@@ -77,7 +77,7 @@ async function useOtherProtocols(from: ServerProcess, to: ServerProcess, key: nu
 test('a cluster of the older version is upgraded under load, and loses nothing', async () => {
   const older = buildOlderVersion();
   const advice = 'this build is the older version: pin an earlier commit in older-version.ts';
-  assert.is.not(digestOfBuild(older), digestOfBuild('.'), advice);
+  assert.not(isSameBuild(older, '.'), advice);
   const servers = new Servers(flags);
   const old = { program: join(older, 'bin/quorate.js') };
   const library = pathToFileURL(join(older, 'dist/program/index.js')).href;
