@@ -4,6 +4,8 @@
  * REWRITE=1 writes them.
  */
 
+// long: every operation, by every protocol
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -5,6 +5,8 @@
  * a program that reads after it gave up on an append, and repeats what is missing, writes it once.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ErrorCode } from '../../src/base/errors.js';

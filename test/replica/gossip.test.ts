@@ -3,6 +3,7 @@
  * is found again, and what all of it costs as clusters grow.
  */
 
+// long: it simulates large clusters
 // time limit: 240 s
 
 import { test } from 'uvu';

@@ -3,6 +3,8 @@
  * `inspect`, begun from, and done without when they are damaged.
  */
 
+// long: it starts many servers
+
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

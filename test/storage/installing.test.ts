@@ -4,6 +4,8 @@
  * the old log or the new one.
  */
 
+// long: a power cut at every step
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -3,6 +3,8 @@
  * crash or a failure at any moment leaves the older ones as they were.
  */
 
+// long: it damages and interrupts many files
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

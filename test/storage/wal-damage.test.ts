@@ -4,6 +4,8 @@
  * silently cut, and a damaged log is not changed.
  */
 
+// long: it damages many logs
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -3,6 +3,8 @@
  * server from before there was gossip, past one that is stopped, and after a stream that failed.
  */
 
+// long: it starts many real transports
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';

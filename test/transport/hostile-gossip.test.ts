@@ -4,6 +4,8 @@
  * and the others hear each other.
  */
 
+// long: it starts many real transports
+
 import type { Stream } from '@libp2p/interface';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

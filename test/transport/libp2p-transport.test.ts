@@ -2,6 +2,8 @@
  * The real transport keeps the contract, over sockets of this machine.
  */
 
+// long: it starts many real transports
+
 import { suite } from 'uvu';
 import { generatePeerKey } from '../../src/transport/api/peer-key.js';
 import type { ClientDialer, Transport } from '../../src/transport/api/transport.js';

@@ -3,6 +3,8 @@
  * and what stands on the wire is what the specification of private networks says.
  */
 
+// long: it starts many real transports
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
