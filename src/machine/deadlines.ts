@@ -1,6 +1,6 @@
 /**
  * A table of things that end after a time: leases, delays of records, idempotency keys. It counts
- * in lease time, which leaders write into the log as time checkpoints (docs/adr/0025).
+ * in one of the times that leaders write into the log as time checkpoints (leases/leases.ts).
  *
  * Invariants: a duration begins with the next time checkpoint, so nothing ends early. Rows end in
  * the order of their end and id, which is the same on every replica.
@@ -14,15 +14,15 @@ type AnyId = number | bigint | string;
 export interface Deadline<Id> {
   readonly id: Id;
   readonly ttlMillis: number;
-  /** The last valid moment, in lease time; null: counted from the next time checkpoint. */
+  /** The last valid moment; null: counted from the next time checkpoint. */
   readonly endMillis: number | null;
 }
 
-/** A part of the machine that needs time checkpoints. */
+/** A part of the machine that counts in uptime. */
 export interface Timed {
   readonly deadlines: Pick<Deadlines<Deadline<string>>, 'hasFresh' | 'nextEndMillis'>;
   /** Applies a time checkpoint. */
-  expire(leaseMillis: number): void;
+  expire(uptimeMillis: number): void;
 }
 
 /** One time checkpoint ends at most this many rows of a table. The next one ends the rest, so that
@@ -46,7 +46,7 @@ export class Deadlines<Row extends Deadline<AnyId>> {
     return this.#fresh.size > 0;
   }
 
-  /** Lease time at which the next row ends; null: no row has an end yet. */
+  /** The time at which the next row ends; null: no row has an end yet. */
   get nextEndMillis(): number | null {
     return this.#ends.minKey()?.endMillis ?? null;
   }
@@ -58,6 +58,14 @@ export class Deadlines<Row extends Deadline<AnyId>> {
   /** Ids in ascending order. @param first undefined: all */
   idsFrom(first: Row['id'] | undefined): Iterable<Row['id']> {
     return this.#rows.keys(first);
+  }
+
+  /** The rows that end before `millis`, the earliest first. Later changes do not affect them. */
+  *endingBefore(millis: number): Generator<Row> {
+    for (const row of this.#ends.clone().keys()) {
+      if ((row.endMillis as number) >= millis) return;
+      yield row;
+    }
   }
 
   /** Adds a row, or replaces the one with its id. */
@@ -75,24 +83,24 @@ export class Deadlines<Row extends Deadline<AnyId>> {
 
   /** Applies a time checkpoint: fresh durations begin. Then it yields the rows that have ended; the
    * caller must delete each of them. */
-  *expire(leaseMillis: number): Generator<Row> {
+  *expire(nowMillis: number): Generator<Row> {
     for (const id of [...this.#fresh]) {
       const row = this.#rows.get(id) as Row;
-      this.set({ ...row, endMillis: leaseMillis + row.ttlMillis });
+      this.set({ ...row, endMillis: nowMillis + row.ttlMillis });
     }
     for (let ended = 0; ended < endedAtOnceMax; ended++) {
-      const first = this.firstEnded(leaseMillis);
+      const first = this.firstEnded(nowMillis);
       if (first === null) return;
       yield first;
     }
   }
 
   /** The first row that a time checkpoint would end; null: none. */
-  firstEnded(leaseMillis: number): Row | null {
+  firstEnded(nowMillis: number): Row | null {
     const first = this.#ends.minKey();
     // Time checkpoints are whole milliseconds, so a row is still valid at the last one of its
     // duration.
-    if (first === undefined || (first.endMillis as number) >= leaseMillis) return null;
+    if (first === undefined || (first.endMillis as number) >= nowMillis) return null;
     return first;
   }
 

@@ -282,11 +282,11 @@ export class Machine {
     return this.#parts.streams.find(stream)?.intervalAt(timeMillis, fromSeq) ?? null;
   }
 
-  /** Lease time at which the log needs the next time checkpoint, so that old records are deleted;
+  /** Uptime at which the log needs the next time checkpoint, so that old records are deleted;
    * null: it needs none. */
   get checkpointDueMillis(): number | null {
     const withinMillis = this.#parts.streams.readingWithin(this.#appliedIndex);
-    return withinMillis === null ? null : this.#parts.leases.leaseMillis + withinMillis;
+    return withinMillis === null ? null : this.#parts.leases.time.uptimeMillis + withinMillis;
   }
 
   /** Begins to check which of these ranges of the log, in ascending order, contain kept records. */

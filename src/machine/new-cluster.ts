@@ -69,7 +69,7 @@ export function* rowsForNewCluster(
         break;
       case 'lease':
         // Its holder could not renew it meanwhile, so its full duration begins again.
-        yield { ...row, endMillis: null };
+        yield { ...row, endMillis: null, isExtended: false };
         break;
       default:
         yield row;

@@ -113,6 +113,15 @@ export class RaftCore {
     return this.#state.term;
   }
 
+  get lastIndex(): Index {
+    return this.#state.log.lastIndex;
+  }
+
+  /** The longest election timeout, with the present round trip (timeouts.ts). */
+  get electionTimeoutTicks(): number {
+    return this.#state.timeouts.resignTicks;
+  }
+
   /** See `idleTicks`. */
   get idleTicks(): number {
     return idleTicks(this.#state);

@@ -194,13 +194,13 @@ export class Member {
     const { requests } = this;
     this.quota = new StateQuota(options.stateBounds ?? null, { clock, log, machine });
     this.#keepalives = new Keepalives({ clock, requests });
-    this.leaseManager = new LeaseManager({ clock, requests, machine });
     const limits = { reach: () => this.alarm.reach, noLeader: () => this.noLeader() };
     this.reads = new Reads(machine.appliedIndex, { driver, refs, ...ports, ...limits });
     this.records = new RecordReader({ machine, core, store });
     this.membership = this.#makeMembership(newest.configuration);
     const parts = { core, membership: this.membership, requests, machine, store, gossip };
     this.alarm = new DiskAlarm({ self: place.memberId, clock, log, ...parts });
+    this.leaseManager = new LeaseManager(options, { clock, alarm: this.alarm, ...parts });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
     [this.versions, this.states] = this.#makeGuards();
     this.#applier = this.#makeApplier();
@@ -425,7 +425,7 @@ export class Member {
       roleChanged: (role, term, leader) => {
         const leads = role === 'leader';
         this.requests.leaderChanged(leader);
-        this.leaseManager.roleChanged(leads, term);
+        this.leaseManager.roleChanged(leads, term, leader);
         this.membership.roleChanged(leads, term, leader);
         this.alarm.roleChanged(leads);
         if (!leads) this.snapshots.snapshotSenders.stop();

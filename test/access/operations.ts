@@ -115,7 +115,7 @@ export const nativeCommands: { readonly [Op in Command['op']]: Row<Fields<Comman
   setPolicy: ['a server', { words: [], expectedIndex: null }],
   writeZnodes: ['a server', { isFull: false, writes: [] }],
   editZnodes: ['a server', { isSuper: true, edits: [] }],
-  expireLeases: ['a server', { term: 1, leaseMillis: 1 }],
+  expireLeases: ['a server', { term: 1, uptimeMillis: 1, leaseMillis: 1, graceMillis: 0 }],
   raiseVersion: ['a server', { version: 1 }],
   checkState: ['a server', {}],
 };

@@ -130,12 +130,18 @@ export class MemoryCluster implements ClientDialer {
     const value = { machine: this.machine, records: this.#reader };
     this.#changes = new StreamChanges({ clock, serving: () => ({ ok: true, value }) });
     this.#changes.renewed(this.machine);
-    this.#leaseManager = new LeaseManager({
-      clock,
-      machine: this.machine,
-      requests: { executeHere: (bytes, answer) => this.#answer(decodeCommand(bytes), answer) },
-    });
-    this.#leaseManager.roleChanged(true, 1);
+    this.#leaseManager = new LeaseManager(
+      { tickMillis: 10 },
+      {
+        clock,
+        // Each command is applied at once.
+        core: { lastIndex: 0, electionTimeoutTicks: 60 },
+        alarm: { blocksWrites: false },
+        machine: this.machine,
+        requests: { executeHere: (bytes, answer) => this.#answer(decodeCommand(bytes), answer) },
+      },
+    );
+    this.#leaseManager.roleChanged(true, 1, 1);
     for (const address of addresses) {
       const error = (): ErrorInfo | null => this.readError?.(address) ?? null;
       const watched = new WatchedServer(clock, this.machine, error);
@@ -298,8 +304,9 @@ export class MemoryCluster implements ClientDialer {
 
   /** Time passes for leases, as long as anything can expire. */
   #tick(): void {
-    const { hasFresh, nextEndMillis } = this.machine.leases;
-    if (this.#isTicking || this.#isStopped || (!hasFresh && nextEndMillis === null)) return;
+    const { leases } = this.machine;
+    const canExpire = leases.hasFresh || Number.isFinite(leases.untilNextEnd(leases.time));
+    if (this.#isTicking || this.#isStopped || !canExpire) return;
     this.#isTicking = true;
     this.clock.after(10, () => {
       this.#isTicking = false;

@@ -11,6 +11,7 @@ import type { KeyOp } from '../../src/machine/commands/key-commands.js';
 import { weightOf } from '../../src/machine/formats.js';
 import { machineVersions } from '../../src/machine/versions.js';
 import { text } from './fixtures.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 const tag: null = null;
 const key = text('k');
@@ -43,7 +44,7 @@ const rows: readonly [string, Command, CommandWeight][] = [
   ['a lease', { op: 'grantLease', tag, lease: 0, ttlMillis: 1000 }, 'adds'],
   ['the end of a lease', { op: 'revokeLease', tag, lease: 1 }, 'frees'],
   ['keepalives', { op: 'renewLeases', leases: [1] }, 'keeps'],
-  ['the time of leases', { op: 'expireLeases', term: 1, leaseMillis: 1 }, 'keeps'],
+  ['the time of leases', timeCheckpoint(1), 'keeps'],
   ['policy', { op: 'setPolicy', words: [], expectedIndex: null }, 'keeps'],
   ['a version', { op: 'raiseVersion', version: 2 }, 'keeps'],
   ['a comparison', { op: 'checkState' }, 'keeps'],

@@ -16,6 +16,7 @@ import type { LeaseRow } from '../../src/machine/snapshot/state-rows.js';
 import { LeaseModel } from '../sim/lease-model.js';
 import { outcome } from './fixtures.js';
 import { rowsHash } from './state-hash.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 interface Version {
   readonly key: ByteText;
@@ -54,8 +55,13 @@ class Stage {
 
   /** @returns how many leases ended, or the code of an error. */
   read(leaseMillis: number, term = this.term): number | string {
-    const reply = this.do({ op: 'expireLeases', term, leaseMillis });
+    const reply = this.do(timeCheckpoint(leaseMillis, term));
     return reply.kind === 'leasesExpired' ? reply.leases : outcome(reply);
+  }
+
+  /** The first checkpoint after an outage. */
+  resume(leaseMillis: number, graceMillis: number): void {
+    this.do({ ...timeCheckpoint(leaseMillis, this.term), graceMillis });
   }
 
   put(key: ByteText, lease: LeaseId): void {
@@ -149,10 +155,10 @@ test('a lease lives its whole life from the next reading on, and not a moment le
   const stage = new Stage();
   stage.read(50);
   stage.grant(7);
-  assert.is(stage.leases.nextEndMillis, null);
+  assert.is(stage.leases.state(7)?.endMillis, null);
   assert.ok(stage.leases.hasFresh);
   assert.is(stage.read(400), 0);
-  assert.is(stage.leases.nextEndMillis, 10_400);
+  assert.is(stage.leases.state(7)?.endMillis, 10_400);
   assert.not.ok(stage.leases.hasFresh);
   // Time checkpoints are whole milliseconds: at 10,400 it may be 10,399.5 ms after the other.
   assert.is(stage.read(10_400), 0);
@@ -182,6 +188,30 @@ test('a keepalive before the entry that would end its lease saves it', () => {
   assert.is(stage.read(60_001), 1);
 });
 
+test('after an outage a lease lasts for the grace, but not longer than its full duration', () => {
+  const stage = new Stage();
+  const ttls = [1000, 4000, 10_000];
+  for (const [at, ttlMillis] of ttls.entries()) stage.grant(at + 1, ttlMillis);
+  stage.read(0);
+  stage.resume(2000, 3000);
+  const ends = [1, 2, 3].map((lease) => stage.leases.state(lease)?.endMillis);
+  assert.equal(ends, [3000, 5000, 10_000]);
+});
+
+test('a lease is extended once for each renewal, also over a snapshot', () => {
+  const stage = new Stage();
+  stage.grant(7);
+  stage.grant(8);
+  stage.read(0);
+  stage.resume(9000, 2000);
+  stage.restore();
+  stage.renew(8);
+  stage.resume(10_500, 2000);
+  assert.is(stage.read(11_001), 1, 'the one that was not renewed');
+  stage.resume(20_000, 2000);
+  assert.is(stage.leases.state(8)?.endMillis, 22_000);
+});
+
 test('trap 37: what a deposed leader says of the time ends nothing', () => {
   const stage = new Stage();
   stage.grant(7);
@@ -191,7 +221,7 @@ test('trap 37: what a deposed leader says of the time ends nothing', () => {
   stage.read(100);
   for (const term of [3, 5, 0]) assert.is(stage.read(90_000, term), 'CONFLICT');
   assert.ok(stage.leases.exists(7));
-  assert.is(stage.leases.leaseMillis, 100);
+  assert.is(stage.leases.time.leaseMillis, 100);
 });
 
 test('lease time never runs backwards', () => {
@@ -199,8 +229,8 @@ test('lease time never runs backwards', () => {
   stage.read(5000);
   stage.grant(7);
   stage.read(10);
-  assert.is(stage.leases.leaseMillis, 5000);
-  assert.is(stage.leases.nextEndMillis, 15_000);
+  assert.is(stage.leases.time.leaseMillis, 5000);
+  assert.is(stage.leases.state(7)?.endMillis, 15_000);
 });
 
 test('the keys of a lease go with it, all in one revision; those of others stay', () => {
@@ -286,6 +316,7 @@ test('random courses go as the model says, through snapshots too', () => {
     for (let step = 0; step < 400; step++) {
       const any = (): LeaseId => ofEtcd[rng.below(20)] ?? 95 + rng.below(40);
       leaseMillis += rng.below(1500);
+      const graceMillis = rng.below(3) === 0 ? rng.below(5000) : 0;
       const commands: LeaseCommand[] = [
         {
           op: 'grantLease',
@@ -295,7 +326,7 @@ test('random courses go as the model says, through snapshots too', () => {
         },
         { op: 'revokeLease', tag: null, lease: any() },
         { op: 'renewLeases', leases: [any(), any(), any()] },
-        { op: 'expireLeases', term: rng.below(9) === 0 ? 2 : 3, leaseMillis },
+        { ...timeCheckpoint(leaseMillis, rng.below(9) === 0 ? 2 : 3), graceMillis },
       ];
       const command = commands[rng.below(4)] as LeaseCommand;
       // The model counts the keys before the store forgets them; revisions are not its affair.

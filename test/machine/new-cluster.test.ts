@@ -10,6 +10,7 @@ import { numbersBehind, rowsForNewCluster } from '../../src/machine/new-cluster.
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { Bench, base, configurationOf, outcome, text } from './fixtures.js';
 import { range } from './key-ops.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 /** The machine of the new cluster. */
 function reborn({ machine }: Bench): Machine {
@@ -31,7 +32,7 @@ test('keys, streams and leases stay, members and their history go', () => {
   bench.put('a', '2');
   bench.append('s', 3);
   bench.apply({ op: 'grantLease', tag: null, lease: 7, ttlMillis: 5000 });
-  bench.apply({ op: 'expireLeases', term: 1, leaseMillis: 4000 });
+  bench.apply(timeCheckpoint(4000));
   bench.machine.applyConfiguration(bench.meta(), configurationOf([1, 2]));
   bench.machine.applyConfiguration(bench.meta(), configurationOf([1]));
   const machine = reborn(bench);

@@ -11,6 +11,7 @@ import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { Bench, text } from './fixtures.js';
 import { compare, put, remove, txn } from './key-ops.js';
 import { stateHash } from './state-hash.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 const untagged = (op: WriteOp): Command => ({ ...op, tag: null }) as Command;
 
@@ -19,7 +20,7 @@ function filled(): Bench {
   const bench = new Bench();
   bench.apply({ op: 'grantLease', tag: null, lease: 7, ttlMillis: 5000 });
   bench.apply({ op: 'grantLease', tag: null, lease: 8, ttlMillis: 50_000 });
-  bench.apply({ op: 'expireLeases', term: 1, leaseMillis: 1 });
+  bench.apply(timeCheckpoint(1));
   const limits = { storedBytes: 1e9 };
   for (const change of [
     { kind: 'addUser', user: 'root', hash: null },
@@ -69,7 +70,7 @@ const prepared: Readonly<Record<string, Command>> = {
   'the chosen branch': untagged(txn([never], [remove('a..b')], [remove('b..c'), put('x', '1')])),
   'a write with an idempotency key': { ...once, write: remove('b..c') },
   'a revoked lease': { op: 'revokeLease', tag: null, lease: 7 },
-  'an expired lease': { op: 'expireLeases', term: 1, leaseMillis: 6000 },
+  'an expired lease': timeCheckpoint(6000),
 };
 
 for (const [name, command] of Object.entries(prepared)) {
@@ -144,7 +145,7 @@ test('nothing is prepared for a command that will be refused, or gets a stored r
 test('a large lease that expires after a small one gets an entry of its own', () => {
   const bench = filled();
   bench.apply({ op: 'grantLease', tag: null, lease: 9, ttlMillis: 2000 });
-  bench.apply({ op: 'expireLeases', term: 1, leaseMillis: 2 });
+  bench.apply(timeCheckpoint(2));
   const checkpoint = prepared['an expired lease'] as Command;
   assert.is(applied(bench, checkpoint).singly, 0);
   assert.is.not(bench.machine.prepare(checkpoint), null);

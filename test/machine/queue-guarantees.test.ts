@@ -10,6 +10,7 @@ import type { Consume } from '../../src/machine/commands/group-commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { base, outcome, text } from './fixtures.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 const names = { stream: 'jobs', group: 'workers' };
 const job = { op: 'append', stream: 'jobs', records: [text('job')] } as const;
@@ -52,7 +53,7 @@ class Queue {
 
   /** Writes time checkpoints. */
   pass(...times: readonly number[]): void {
-    for (const leaseMillis of times) this.apply({ op: 'expireLeases', term: 1, leaseMillis });
+    for (const leaseMillis of times) this.apply(timeCheckpoint(leaseMillis));
   }
 
   /** Replaces the machine by one from its snapshot. */
@@ -106,6 +107,15 @@ test('a delayed record waits for its whole time, also across a snapshot', () => 
   assert.equal(queue.consume(second), []);
   queue.pass(601);
   assert.equal(queue.consume(second), [1]);
+});
+
+test('during an outage delays pass, and consumers keep their records', () => {
+  const queue = new Queue(1);
+  queue.consume(first);
+  queue.apply({ ...job, tag: null, delayMillis: 5000 });
+  queue.pass(0);
+  queue.apply({ ...timeCheckpoint(0), uptimeMillis: 5001 });
+  assert.equal([queue.consume(second), queue.consume(second)], [[2], []]);
 });
 
 test('a retry waits for its delay', () => {

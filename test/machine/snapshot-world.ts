@@ -11,6 +11,7 @@ import { Machine } from '../../src/machine/machine.js';
 import type { Configuration } from '../../src/raft/types.js';
 import { base, configurationOf, text } from './fixtures.js';
 import { KeyWorld } from './key-world.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 import { randomZnodeWrites } from './znode-world.js';
 
 /** One entry of a history. */
@@ -200,7 +201,10 @@ export class History {
         return { op: 'renewLeases', leases: [lease, 1 + rng.below(20)] };
       case 2: {
         const term = rng.below(9) === 0 ? this.#term + 1 : this.#term;
-        return { op: 'expireLeases', term, leaseMillis: this.#timeMillis };
+        // Half of the time is in outages.
+        const leaseMillis = Math.floor(this.#timeMillis / 2);
+        const graceMillis = lease % 4 === 0 ? 2000 : 0;
+        return { ...timeCheckpoint(this.#timeMillis, term), leaseMillis, graceMillis };
       }
       default: {
         const asked = rng.below(3) === 0 ? 0 : lease;

@@ -6,6 +6,7 @@ import type { Reply, StreamChange } from '../../src/machine/commands/commands.js
 import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import { Bench } from './fixtures.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 /** A machine with one stream in mind. */
 export class StreamBench extends Bench {
@@ -53,8 +54,8 @@ export class StreamBench extends Bench {
   /** A leader says that so many milliseconds have passed; no wall clock reports it. */
   pass(millis: number): void {
     const { term } = this;
-    const leaseMillis = this.machine.leases.leaseMillis + millis;
-    this.apply({ op: 'expireLeases', term, leaseMillis });
+    const leaseMillis = this.machine.leases.time.leaseMillis + millis;
+    this.apply(timeCheckpoint(leaseMillis, term));
   }
 
   /** First record kept, and next sequence. */

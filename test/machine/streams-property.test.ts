@@ -15,6 +15,7 @@ import type { StreamModel } from '../sim/stream-model.js';
 import { sample } from '../soak.js';
 import { base } from './fixtures.js';
 import { stateHash } from './state-hash.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 /** Numbers that conditions and changes ask for: mostly near what is right. */
 const near = fc.oneof(
@@ -173,7 +174,7 @@ function commandOf(
       return change({ kind: 'setRetention', recordsMax, bytesMax, ageMillisMax });
     }
     case 'read':
-      return { op: 'expireLeases', term: 1, leaseMillis };
+      return timeCheckpoint(leaseMillis);
     case 'nothing':
       throw new Error('no command');
   }

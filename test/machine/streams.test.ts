@@ -138,7 +138,7 @@ test('retention by age: no record goes before its age has passed, whatever clock
     const passed = (i * 37) % 400;
     now += passed;
     // A time checkpoint is taken here, and another one only later.
-    if (i % 3 === 0) bench.pass(now - bench.machine.leases.leaseMillis);
+    if (i % 3 === 0) bench.pass(now - bench.machine.leases.time.leaseMillis);
     const [firstSeq = 0] = bench.bounds ?? [];
     const gone = appended[firstSeq - 2] ?? Number.NEGATIVE_INFINITY;
     assert.ok(now - gone > 10_000, `a record of ${gone} is gone at ${now}`);
@@ -164,7 +164,9 @@ test('a reading is due after a hundredth of the shortest age limit, and never wi
   const { machine } = bench;
   const dueIn = (): number | null => {
     const { checkpointDueMillis } = machine;
-    return checkpointDueMillis === null ? null : checkpointDueMillis - machine.leases.leaseMillis;
+    return checkpointDueMillis === null
+      ? null
+      : checkpointDueMillis - machine.leases.time.leaseMillis;
   };
   bench.put('k', 'v');
   assert.is(dueIn(), null, 'there is no stream');

@@ -67,11 +67,11 @@ test('rows bring the same back, and are refused out of order', () => {
   for (const row of rows) restored.restore(row);
   restored.take(40, 11_000);
   assert.equal(rowsOf(restored), rowsOf(timeCheckpoints));
-  for (const [index, leaseMillis] of [
+  for (const [index, uptimeMillis] of [
     [40, 12_000],
     [50, 10_999],
   ] as const) {
-    assert.throws(() => restored.restore({ kind: 'reading', index, leaseMillis }), /out of order/);
+    assert.throws(() => restored.restore({ kind: 'reading', index, uptimeMillis }), /out of order/);
   }
 });
 

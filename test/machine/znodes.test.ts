@@ -23,6 +23,7 @@ import { allows, permission } from '../../src/machine/znodes/acl.js';
 import { ephemeralLoadMax } from '../../src/machine/znodes/znode-ops.js';
 import { sequenceSuffix } from '../../src/machine/znodes/znode-path.js';
 import { Bench, text } from './fixtures.js';
+import { timeCheckpoint } from './time-checkpoint.js';
 
 const containerMillis = containerSetting.initial;
 const password = new Uint8Array(16).fill(1);
@@ -81,8 +82,8 @@ class Tree extends Bench {
   /** Lets lease time begin to count, and then pass. */
   pass(millis: number): void {
     for (const step of [0, millis]) {
-      const leaseMillis = this.machine.leases.leaseMillis + step;
-      this.apply({ op: 'expireLeases', term: this.term, leaseMillis });
+      const leaseMillis = this.machine.leases.time.leaseMillis + step;
+      this.apply(timeCheckpoint(leaseMillis, this.term));
     }
   }
 

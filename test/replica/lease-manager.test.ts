@@ -11,6 +11,7 @@ import type { Reply } from '../../src/machine/commands/commands.js';
 import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
 import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { Leases } from '../../src/machine/leases/leases.js';
+import { noMember } from '../../src/raft/types.js';
 import type { CommandOutcome } from '../../src/replica/api.js';
 import { LeaseManager } from '../../src/replica/time/lease-manager.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
@@ -18,6 +19,8 @@ import { entry } from '../raft/lone-core.js';
 import { HandClock } from './hand-clock.js';
 
 const noKeys = new KeyValues({ exists: () => false, attach: () => {}, detach: () => {} });
+
+const electionMillis = 600;
 
 type LogEntry = { readonly term: number; readonly command: LeaseCommand | null };
 
@@ -35,6 +38,9 @@ class Server {
   checkpointDueMillis: number | null = null;
   leaseManager: LeaseManager;
   applied = 0;
+  /** `lastIndex` is beyond `applied` while entries wait for their commit. */
+  readonly core = { lastIndex: 0, electionTimeoutTicks: electionMillis / 10 };
+  readonly alarm = { blocksWrites: false };
   /** What it wants in the log. */
   readonly asked: {
     readonly command: LeaseCommand;
@@ -50,6 +56,15 @@ class Server {
   restart(): void {
     this.asked.length = 0;
     this.leaseManager = this.#newLeaseManager();
+  }
+
+  lead(term: number): void {
+    this.leaseManager.roleChanged(true, term, 1);
+  }
+
+  /** @param leader `noMember`: it knows none */
+  follow(term: number, leader = 2): void {
+    this.leaseManager.roleChanged(false, term, leader);
   }
 
   apply(log: readonly LogEntry[], upTo = log.length): void {
@@ -80,23 +95,28 @@ class Server {
   }
 
   #newLeaseManager(): LeaseManager {
-    return new LeaseManager({
-      clock: this.clock,
-      machine: this,
-      requests: {
-        executeHere: (bytes: Uint8Array, answer: (outcome: CommandOutcome) => void) => {
-          const command = decodeCommand(bytes) as LeaseCommand;
-          const error = { code: 'LEADER_CHANGED', message: '' } as const;
-          this.asked.push({
-            command,
-            answer: (value) =>
-              answer(
-                value ? { ok: true, value, entry: { index: 1, term: 1 } } : { ok: false, error },
-              ),
-          });
+    return new LeaseManager(
+      { tickMillis: 10 },
+      {
+        clock: this.clock,
+        core: this.core,
+        alarm: this.alarm,
+        machine: this,
+        requests: {
+          executeHere: (bytes: Uint8Array, answer: (outcome: CommandOutcome) => void) => {
+            const command = decodeCommand(bytes) as LeaseCommand;
+            const error = { code: 'LEADER_CHANGED', message: '' } as const;
+            this.asked.push({
+              command,
+              answer: (value) =>
+                answer(
+                  value ? { ok: true, value, entry: { index: 1, term: 1 } } : { ok: false, error },
+                ),
+            });
+          },
         },
       },
-    });
+    );
   }
 }
 
@@ -107,19 +127,36 @@ const grant = (lease: number, ttlMillis = 10_000): LeaseCommand => {
   return { op: 'grantLease', tag: null, lease, ttlMillis };
 };
 
-/** A server that leads in term 1, with these leases, past its grace. */
+/** A server that leads in term 1, with these leases, since half a second. */
 function leading(...commands: LeaseCommand[]): {
   readonly server: Server;
   readonly log: LogEntry[];
 } {
   const server = new Server();
   const log: LogEntry[] = [{ term: 1, command: null }];
-  server.leaseManager.roleChanged(true, 1);
+  server.lead(1);
   server.apply(log);
   server.pass(500);
   for (const command of commands) log.push({ term: 1, command });
   server.apply(log);
   return { server, log };
+}
+
+/** The same, with a lease that has just begun to count. */
+function running(command = grant(7)): ReturnType<typeof leading> {
+  const { server, log } = leading(command);
+  server.pass(10);
+  server.commit(log, 1);
+  return { server, log };
+}
+
+/** Makes a server the leader, and commits its first entry and its first checkpoint. */
+function elect(server: Server, log: LogEntry[], term: number): void {
+  server.lead(term);
+  log.push({ term, command: null });
+  server.apply(log);
+  server.pass(10);
+  server.commit(log, term);
 }
 
 test('without leases nothing is said', () => {
@@ -205,8 +242,8 @@ test('a monotonic clock that jumps ends no lease', () => {
 
 test('a reading that streams need is written without leases, and once', () => {
   const { server, log } = leading();
-  const { leaseMillis } = server.leases;
-  server.checkpointDueMillis = leaseMillis + 60_000;
+  const { uptimeMillis } = server.leases.time;
+  server.checkpointDueMillis = uptimeMillis + 60_000;
   server.pass(59_000);
   assert.is(server.asked.length, 0);
   server.pass(1000);
@@ -214,7 +251,7 @@ test('a reading that streams need is written without leases, and once', () => {
   server.pass(1000);
   server.checkpointDueMillis = null;
   assert.is(server.commit(log, 1), 1);
-  assert.ok(server.leases.leaseMillis >= leaseMillis + 60_000);
+  assert.ok(server.leases.time.uptimeMillis >= uptimeMillis + 60_000);
   server.pass(60_000);
   assert.is(server.asked.length, 0);
 });
@@ -232,29 +269,103 @@ test('one reading at a time; what came to nothing is said again, with the time o
   assert.is(millisOf(second), millisOf(first) + 1000);
 });
 
-test('a new leader says nothing before it has applied all, and clients could find it', () => {
-  const { server, log } = leading(grant(7));
-  server.pass(10);
-  server.commit(log, 1);
+test('a new leader says nothing before it has applied all', () => {
+  const { log } = running();
   const next = new Server();
   next.apply(log);
-  next.leaseManager.roleChanged(true, 2);
+  next.lead(2);
   next.pass(60_000);
   assert.is(next.asked.length, 0, 'its own first entry is not applied');
-  log.push({ term: 2, command: null });
-  next.apply(log);
-  next.pass(490);
-  assert.is(next.asked.length, 0, 'the lease has ended; its client may renew it yet');
-  log.push({ term: 2, command: { op: 'renewLeases', leases: [7] } });
-  next.apply(log);
-  next.pass(10);
-  assert.is(next.commit(log, 2), 1);
+  elect(next, log, 2);
   assert.is(remaining(next), 10_000);
+});
+
+test('the time without a leader counts for ages, and not for leases', () => {
+  const { server, log } = running();
+  const follower = new Server();
+  follower.follow(1);
+  follower.apply(log);
+  const before = server.leases.time;
+  // The leader has lost its majority, and resigns late. The follower notices that even later.
+  follower.pass(2 * electionMillis);
+  follower.follow(1, noMember);
+  follower.pass(60_000);
+  elect(follower, log, 2);
+  assert.is(remaining(follower), 10_000);
+  assert.is(follower.leases.time.uptimeMillis - before.uptimeMillis, 61_210);
+});
+
+test('an outage is dated back once, however many terms it has', () => {
+  const { log } = running(grant(7, 100_000));
+  const follower = new Server();
+  follower.follow(1);
+  follower.apply(log);
+  follower.pass(9010);
+  for (let term = 2; term < 9; term++) follower.follow(term, noMember);
+  assert.is(remaining(follower), 91_000 + 2 * electionMillis);
+});
+
+test('lease time stops when entries have waited for an election timeout', () => {
+  const { server, log } = running();
+  server.core.lastIndex = log.length + 1;
+  server.pass(60_000);
+  assert.is(remaining(server), 10_000 - electionMillis - 20, 'and a tick at each end');
+});
+
+test('lease time stops while disks are full', () => {
+  const { server } = running();
+  server.alarm.blocksWrites = true;
+  server.pass(60_000);
+  assert.is(remaining(server), 10_000 - 10);
+});
+
+test('a lease ends on disks that take seconds for each commit', () => {
+  const { server, log } = running();
+  for (let commits = 0; server.leases.size > 0; commits++) {
+    assert.ok(commits < 40, 'the lease is still there');
+    log.push({ term: 1, command: null });
+    server.core.lastIndex = log.length;
+    server.pass(3000);
+    server.commit(log, 1);
+  }
+});
+
+for (const [outageMillis, graceMillis] of [
+  [0, 500],
+  [2000, 2010],
+  [60_000, 5000],
+] as const) {
+  test(`after an outage of ${outageMillis} ms, an owner has ${graceMillis} ms to renew`, () => {
+    const { server, log } = running();
+    // Up to the last checkpoint before the end of the lease.
+    while (server.leases.untilNextEnd(server.leases.time) > 500) {
+      server.pass(10);
+      server.commit(log, 1);
+    }
+    server.follow(1, noMember);
+    server.pass(outageMillis);
+    elect(server, log, 2);
+    assert.is(remaining(server), graceMillis);
+  });
+}
+
+test('a lease ends although each leader restarts after a few ticks', () => {
+  const { server, log } = running();
+  let ledMillis = 0;
+  for (let term = 2; server.leases.size > 0; term++) {
+    assert.ok(ledMillis <= 2 * (10_000 + 5000), 'the lease is still there');
+    server.restart();
+    elect(server, log, term);
+    for (let ticks = 0; ticks < 7; ticks++, ledMillis += 10) {
+      server.pass(10);
+      server.commit(log, term);
+    }
+  }
 });
 
 test('who does not lead any more says nothing', () => {
   const { server } = leading(grant(7));
-  server.leaseManager.roleChanged(false, 2);
+  server.follow(2);
   server.pass(60_000);
   assert.is(server.asked.length, 0);
 });
@@ -265,7 +376,9 @@ test('a follower counts on from what it heard, so the next leader loses next to 
   server.pass(10);
   server.commit(log, 1);
   follower.clock.pass(30);
+  follower.follow(1);
   follower.apply(log);
+  follower.leaseManager.ticked();
   follower.pass(9000);
   assert.is(remaining(follower), 1000);
   follower.restart();
@@ -283,7 +396,6 @@ class World {
   leader = this.servers[0] as Server;
   term = 0;
   now = 0;
-  ledSince = 0;
   ends = 0;
   endsOverThreeChanges = 0;
 
@@ -295,11 +407,12 @@ class World {
 
   lead(): void {
     this.term += 1;
-    this.leader.leaseManager.roleChanged(false, this.term);
     this.leader = this.servers[this.rng.below(3)] as Server;
-    this.leader.leaseManager.roleChanged(true, this.term);
+    for (const server of this.servers) {
+      if (server === this.leader) server.lead(this.term);
+      else server.follow(this.term);
+    }
     this.log.push({ term: this.term, command: null });
-    this.ledSince = this.now;
   }
 
   step(): void {
@@ -326,7 +439,8 @@ class World {
     for (const [lease, { millis, term }] of this.renewed) {
       const overMillis = this.now - millis - 3000;
       if (this.leader.leases.exists(lease)) {
-        const lateMillis = Math.min(overMillis, this.now - this.ledSince);
+        // Nobody knows whether a lost leader could still commit after its last checkpoint.
+        const lateMillis = overMillis - (this.term - term) * 500;
         assert.ok(lateMillis <= 1000, `${name} ${lease} lives ${lateMillis} ms too long`);
         continue;
       }

@@ -24,6 +24,7 @@ import { MachineChecker } from './machine-checker.js';
 import { MachineModel } from './machine-model.js';
 import type { Marks } from './marks.js';
 import { Moments } from './moments.js';
+import { Outages } from './outages.js';
 import { QueueChecker } from './queue-checker.js';
 import { RecoveryChecker } from './recovery-checker.js';
 import { type Pending, type Persist, prefixHash, Shadow } from './shadow.js';
@@ -36,6 +37,9 @@ import type { VoteChecker } from './vote-checker.js';
 const voteReplyCode = 2;
 const appendReplyCode = 4;
 
+/** Pauses of a process and delayed heartbeats can hide this much of an outage, milliseconds. */
+const overlookedMillis = 2000;
+
 /** All checkers of one world. */
 export class Checkers implements Watcher {
   readonly shadows = new Map<MemberId, Shadow>();
@@ -44,6 +48,7 @@ export class Checkers implements Watcher {
   readonly log: LogChecker;
   readonly machines: MachineChecker;
   readonly leases: LeaseChecker;
+  readonly outages: Outages;
   readonly ages: AgeChecker;
   readonly configurations: ConfigurationChecker;
   /** The first violation. */
@@ -54,6 +59,7 @@ export class Checkers implements Watcher {
   onFrozen: ((shadow: Shadow) => void) | null = null;
   /** The driver of each member's current or last run. */
   readonly drivers = new Map<MemberId, Driver>();
+  readonly #hands: Hands;
   readonly #moments: Moments;
   readonly #queues: QueueChecker;
   readonly #votes: VoteChecker;
@@ -68,7 +74,9 @@ export class Checkers implements Watcher {
   /** @param current returns the member whose event is running. */
   constructor(
     base: LogBase,
-    deps: Omit<LeaseCheckerDeps, 'model'> & {
+    deps: Omit<LeaseCheckerDeps, 'model' | 'outages'> & {
+      /** The longest election timeout, without round trips. */
+      readonly electionMillis: number;
       readonly marks: Marks;
       readonly trace: Trace;
       readonly votes: VoteChecker;
@@ -89,7 +97,11 @@ export class Checkers implements Watcher {
     this.log = new LogChecker(this.commits, marks);
     const committed = this.commits;
     const { model } = this;
-    this.leases = new LeaseChecker({ ...deps, model: model.leases });
+    this.#hands = deps.hands;
+    // Round trips make an election timeout up to five times as long.
+    const stallMillis = overlookedMillis + 5 * deps.electionMillis;
+    this.outages = new Outages({ leaderlessMillis: overlookedMillis, stallMillis });
+    this.leases = new LeaseChecker({ ...deps, model: model.leases, outages: this.outages });
     this.ages = new AgeChecker(model, marks, deps.nowMillis);
     this.#queues = new QueueChecker(model, marks);
     this.#moments = new Moments(deps.hands, deps.nowMillis);
@@ -234,6 +246,9 @@ export class Checkers implements Watcher {
       }
     }
     if (isTouched) this.configurations.active(shadow);
+    if (!leads) return;
+    const { term, commit, memory } = shadow;
+    this.outages.led({ term, commit, lastIndex: memory.lastIndex }, this.#hands.fastMillis);
   }
 
   /** Checks that everything with a duration ended in time. */

@@ -7,64 +7,32 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Command, Reply } from '../../src/machine/commands/commands.js';
-import type { Outcome } from '../../src/replica/api.js';
-import { encodeCommand } from '../../src/wire/log/command-codec.js';
+import type { Command } from '../../src/machine/commands/commands.js';
 import { sample } from '../soak.js';
 import { watch } from './hooks.js';
 import { calmSwarm } from './many-servers.js';
 import { inMacroTask } from './scheduler.js';
 import type { SimHost } from './sim-host.js';
 import { World } from './world.js';
+import { Writer } from './writer.js';
 
 const segmentBytesMax = 131_072;
 const stream = 'much';
 const record = new Uint8Array(1000);
 const append: Command = { op: 'append', tag: null, stream, records: [record] };
 
-/** Writes and waits. */
-class Writer {
-  readonly #world: World;
-
-  constructor(world: World) {
-    this.#world = world;
+/** Appends until appends are refused several times because the disks are full. */
+function fill(writer: Writer, host: SimHost): number {
+  let count = 0;
+  for (let errors = 0; errors < 5; ) {
+    const outcome = writer.ask(host, append);
+    if (outcome.ok) count += 1;
+    else if (outcome.error.code === 'DISK_FAILED') errors += 1;
+    if (outcome.ok) errors = 0;
+    else writer.pass(500);
+    assert.ok(count < 5000, 'the disks take everything');
   }
-
-  pass(millis: number): void {
-    this.#world.runTo(this.#world.scheduler.nowMillis + millis);
-  }
-
-  until(isSo: () => boolean, what: string, millisMax = 60_000): void {
-    const endMillis = this.#world.scheduler.nowMillis + millisMax;
-    while (!isSo()) {
-      assert.ok(this.#world.scheduler.nowMillis < endMillis, what);
-      this.pass(5);
-    }
-  }
-
-  /** Sends a command to a server. @returns its answer. */
-  ask({ server }: SimHost, command: Command): Outcome<Reply> {
-    let answer: Outcome<Reply> | null = null;
-    server?.replica?.execute(encodeCommand(command), (outcome) => {
-      answer = outcome;
-    });
-    this.until(() => answer !== null, `no answer to ${command.op}`);
-    return answer as unknown as Outcome<Reply>;
-  }
-
-  /** Appends until appends are refused several times because the disks are full. */
-  fill(host: SimHost): number {
-    let count = 0;
-    for (let errors = 0; errors < 5; ) {
-      const outcome = this.ask(host, append);
-      if (outcome.ok) count += 1;
-      else if (outcome.error.code === 'DISK_FAILED') errors += 1;
-      if (outcome.ok) errors = 0;
-      else this.pass(500);
-      assert.ok(count < 5000, 'the disks take everything');
-    }
-    return count;
-  }
+  return count;
 }
 
 function alarmOf({ server }: SimHost): string | null {
@@ -104,7 +72,7 @@ function play({ servers, small, step, late = 0, isCopying = false }: Play, seed:
       Object.assign(host.habits, { spaceBytes: 5 * segmentBytesMax + i * step, isCopying });
     });
     const any = hosts[hosts.length - 1] as SimHost;
-    const before = writer.fill(any);
+    const before = fill(writer, any);
     assert.ok(before > 100, `${before} fitted`);
     const full = hosts.filter((host) => alarmOf(host) !== null).length;
     assert.ok(full * 2 >= servers, `${full} are full`);

@@ -1,8 +1,8 @@
 /**
  * Checks leases against true time. No lease ends early, regardless of changes of leader and of
- * clocks. No client considers a lease valid after its end. After the end of all faults, leases that
- * are not renewed end soon after they expire. That they end with the same entry on all members is
- * checked by comparing replies.
+ * clocks, and counting only the time in which the cluster could commit. No client considers a lease
+ * valid after its end. After the end of all faults, leases that are not renewed end soon after they
+ * expire. That they end with the same entry on all members is checked by comparing replies.
  */
 
 import type { LeaseId } from '../../src/base/lease-id.js';
@@ -10,6 +10,7 @@ import type { Command } from '../../src/machine/commands/commands.js';
 import type { LeaseModel } from './lease-model.js';
 import type { Marks } from './marks.js';
 import type { Moment } from './moments.js';
+import type { Outages } from './outages.js';
 import { demand } from './violation.js';
 
 /** Maximum delay of the end of an expired lease, beside two election timeouts, milliseconds. */
@@ -21,6 +22,7 @@ const sameMillis = 1;
 /** Dependencies of the checker. */
 export interface LeaseCheckerDeps {
   readonly model: LeaseModel;
+  readonly outages: Outages;
   readonly marks: Marks;
   readonly nowMillis: () => number;
   /** How long any client still considers a lease valid, milliseconds; 0: none does. */
@@ -33,7 +35,7 @@ export class LeaseChecker {
   /** For each lease, the moment of the entry that last granted or renewed it. */
   readonly #renewed = new Map<LeaseId, Moment>();
   #electedAt = 0;
-  /** Maximum delay of the end of a lease, milliseconds. */
+  /** Maximum delay of the end of a lease, without outages, milliseconds. */
   lateMillisMax = 0;
 
   constructor(deps: LeaseCheckerDeps) {
@@ -68,17 +70,19 @@ export class LeaseChecker {
   }
 
   #ended(lease: LeaseId, ttlMillis: number, end: Moment): void {
-    const { marks, believedMillis } = this.#deps;
+    const { marks, outages, believedMillis } = this.#deps;
     const since = this.#renewed.get(lease);
     if (since === undefined) return;
     this.#renewed.delete(lease);
     const livedMillis = end.fastMillis - since.fastMillis;
-    demand(
-      livedMillis >= ttlMillis,
-      () => `lease ${lease} of ${ttlMillis} ms ended after ${Math.round(livedMillis)} ms`,
-    );
+    const outageMillis = outages.millisBetween(since.fastMillis, end.fastMillis);
+    demand(livedMillis - outageMillis >= ttlMillis, () => {
+      const after = `${Math.round(livedMillis)} ms, ${Math.round(outageMillis)} of them in outages`;
+      return `lease ${lease} of ${ttlMillis} ms ended after ${after}`;
+    });
+    if (outageMillis > 0) marks.hit('lease lived through an outage');
     marks.hit('lease expired');
-    const lateMillis = end.nowMillis - since.nowMillis - ttlMillis;
+    const lateMillis = end.nowMillis - since.nowMillis - outageMillis - ttlMillis;
     this.lateMillisMax = Math.max(this.lateMillisMax, lateMillis);
     if (end.term - since.term >= 3) marks.hit('lease lived through three elections');
     // If a server's clock runs twice as fast as the client's, this is not guaranteed.

@@ -5,7 +5,7 @@
 
 import type { LeaseId } from '../../src/base/lease-id.js';
 import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../src/base/limits.js';
-import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
+import type { ExpireLeases, LeaseCommand } from '../../src/machine/commands/lease-commands.js';
 import type { Index, Term } from '../../src/raft/types.js';
 
 /** Maximum number of leases that one entry ends, and of deleted keys after which it ends no more
@@ -17,6 +17,8 @@ interface ModelLease {
   readonly ttlMillis: number;
   /** Null: set at the next reading. */
   endMillis: number | null;
+  /** It got time after an outage since it last began. */
+  isExtended?: boolean;
 }
 
 /** Deletes the keys of a lease in one revision. @returns their number. */
@@ -31,6 +33,7 @@ export class LeaseModel {
   ended: readonly { readonly lease: LeaseId; readonly ttlMillis: number }[] = [];
   /** Lease time, milliseconds. */
   millis = 0;
+  uptimeMillis = 0;
   #lastGiven = 0;
   /** The leases that were granted for a key with a time to live. */
   readonly #ofKeys = new Set<LeaseId>();
@@ -75,7 +78,7 @@ export class LeaseModel {
       }
       case 'expireLeases':
         if (command.term !== at.term) return { refused: 'CONFLICT' };
-        return { done: this.#expire(command.leaseMillis, deleteKeysOf) };
+        return { done: this.#expire(command, deleteKeysOf) };
     }
   }
 
@@ -116,9 +119,23 @@ export class LeaseModel {
     return id;
   }
 
-  #expire(leaseMillis: number, deleteKeysOf: DeleteKeysOf): string {
+  #expire(command: ExpireLeases, deleteKeysOf: DeleteKeysOf): string {
+    const { uptimeMillis, leaseMillis, graceMillis } = command;
+    this.uptimeMillis = Math.max(this.uptimeMillis, uptimeMillis);
     this.millis = Math.max(this.millis, leaseMillis);
-    for (const lease of this.leases.values()) lease.endMillis ??= this.millis + lease.ttlMillis;
+    for (const lease of this.leases.values()) {
+      if (lease.endMillis === null) {
+        lease.endMillis = this.millis + lease.ttlMillis;
+        lease.isExtended = false;
+      } else if (
+        graceMillis > 0 &&
+        !lease.isExtended &&
+        lease.endMillis < this.millis + graceMillis
+      ) {
+        lease.endMillis = this.millis + Math.min(graceMillis, lease.ttlMillis);
+        lease.isExtended = true;
+      }
+    }
     const over = [...this.leases]
       .filter(([, { endMillis }]) => (endMillis as number) < this.millis)
       .sort(

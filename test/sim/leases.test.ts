@@ -1,7 +1,7 @@
 /**
  * Leases during changes of leader. The world has one fault: every second and a half the leader
  * loses power, and is restarted later. The checkers verify that no lease ends early; this test
- * verifies that none ends late.
+ * verifies that none ends late. Neither counts the time without a leader.
  */
 // time limit: 300 s
 
@@ -27,6 +27,7 @@ function play(seed: number): World {
   const calm = calmSwarm(servers);
   const workload = { ...calm.workload, hasLeases: true, pauseMillis: 100 };
   const world = new World(options, { ...calm, clients: 3, workload });
+  world.checkers.outages.tolerance = { leaderlessMillis: 0, stallMillis: 800 };
   watch(world.checkers);
   try {
     world.populate();

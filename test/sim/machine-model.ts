@@ -286,13 +286,13 @@ export class MachineModel {
     const at = { index, term, revision: () => this.revision };
     const outcome = this.leases.do(at, command, (lease) => this.#deleteKeysOf(index, lease));
     if ('done' in outcome) {
-      if (command.op === 'expireLeases') this.#expire(index, this.leases.millis);
+      if (command.op === 'expireLeases') this.#expire(index, this.leases.uptimeMillis);
       return `${outcome.done} ${index} ${term}`;
     }
     return `refused ${outcome.refused} ${index} `;
   }
 
-  /** Ends delays and idempotency keys, and trims old records. All use the same time as leases. */
+  /** Ends delays and idempotency keys, and trims old records. All count in uptime. */
   #expire(index: Index, millis: number): void {
     this.groups.expire(millis);
     this.#idempotencyKeys.expire(millis);

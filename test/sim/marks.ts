@@ -75,6 +75,7 @@ export const markNames = [
   'lease renewed',
   'lease expired',
   'lease lived through three elections',
+  'lease lived through an outage',
   'lock held',
   'old holder refused',
   'newer version of the machine in effect',

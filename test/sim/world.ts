@@ -127,6 +127,7 @@ export class World {
       versions: this.versionsOf(newerVersion),
       current: () => this.#currentHost()?.server?.shadow ?? null,
       hands: this.hands,
+      electionMillis: this.swarm.raft.electionTicksMax * this.swarm.tickMillis,
       nowMillis: () => scheduler.nowMillis,
       believedMillis: (lease) =>
         Math.max(...[this.etcd, ...this.clients].map((one) => one.believedMillis(Number(lease)))),

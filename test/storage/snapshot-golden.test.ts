@@ -1,8 +1,7 @@
 /**
  * A snapshot file of format 1, byte for byte, with a row of every kind. It must be written so for
  * ever, or the format's number must rise; and whatever number it has by then, this file must be
- * read. It was renewed twice before there was a release: when keys came to have a history, and when
- * records came to age by readings.
+ * read. It was renewed several times before there was a release.
  */
 
 import { test } from 'uvu';
@@ -30,9 +29,9 @@ const rows: readonly StateRow[] = [
     learners: [4],
     learnersNext: [2],
   },
-  { kind: 'leaseTime', leaseMillis: 70_000, lastGiven: 15 },
-  { kind: 'lease', id: 7, ttlMillis: 10_000, endMillis: 75_000 },
-  { kind: 'lease', id: 15, ttlMillis: 9000, endMillis: null },
+  { kind: 'leaseTime', uptimeMillis: 80_000, leaseMillis: 70_000, lastGiven: 15 },
+  { kind: 'lease', id: 7, ttlMillis: 10_000, endMillis: 75_000, isExtended: true },
+  { kind: 'lease', id: 15, ttlMillis: 9000, endMillis: null, isExtended: false },
   { kind: 'keys', revision: 9, compactedRevision: 8, live: 1, changes: 1 },
   {
     kind: 'keyVersion',
@@ -51,7 +50,7 @@ const rows: readonly StateRow[] = [
     kind: 'reply',
     reply: { kind: 'appended', firstSeq: 1, lastSeq: 2, index: 12, term: 3 },
   },
-  { kind: 'reading', index: 14, leaseMillis: 70_000 },
+  { kind: 'reading', index: 14, uptimeMillis: 70_000 },
   {
     kind: 'stream',
     name: 'log',

@@ -161,8 +161,8 @@ const golden: [string, Command, string][] = [
   ],
   [
     'expireLeases',
-    { op: 'expireLeases', term: 3, leaseMillis: 9 },
-    `1701${'0300000000000000'}${'0900000000000000'}`,
+    { op: 'expireLeases', term: 3, uptimeMillis: 10, leaseMillis: 9, graceMillis: 5 },
+    `1701${'0300000000000000'}${'0a00000000000000'}${'0900000000000000'}${'0500000000000000'}`,
   ],
 ];
 

@@ -38,7 +38,13 @@ export function leaseCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary
     }),
     fc.record({ op: fc.constant('revokeLease' as const), tag, lease: leaseId }),
     fc.record({ op: fc.constant('renewLeases' as const), leases }),
-    fc.record({ op: fc.constant('expireLeases' as const), term: counter, leaseMillis: counter }),
+    fc.record({
+      op: fc.constant('expireLeases' as const),
+      term: counter,
+      uptimeMillis: counter,
+      leaseMillis: counter,
+      graceMillis: counter,
+    }),
   );
 }
 
@@ -107,6 +113,7 @@ export const leaseAnswer: fc.Arbitrary<ClientReply> = fc.oneof(
 export const leaseRow: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({
     kind: fc.constant('leaseTime' as const),
+    uptimeMillis: counter,
     leaseMillis: counter,
     lastGiven: counter,
   }),
@@ -115,6 +122,7 @@ export const leaseRow: fc.Arbitrary<StateRow> = fc.oneof(
     id: leaseId,
     ttlMillis: counter,
     endMillis: fc.option(positive),
+    isExtended: fc.boolean(),
   }),
-  fc.record({ kind: fc.constant('reading' as const), index: counter, leaseMillis: counter }),
+  fc.record({ kind: fc.constant('reading' as const), index: counter, uptimeMillis: counter }),
 );

@@ -17,6 +17,7 @@ import type { ReplicaApi } from '../../src/replica/api.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
 import { testGate } from '../front/test-gate.js';
 import { base } from '../machine/fixtures.js';
+import { timeCheckpoint } from '../machine/time-checkpoint.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { digestOf } from './random-requests.js';
 import { type Answer, type Hello, ZkClient } from './zk-client.js';
@@ -213,7 +214,7 @@ export class FrontStage {
   pass(millis: number): void {
     for (let passed = 0; passed < millis; passed += 50) {
       this.clock.pass(50);
-      this.commit({ op: 'expireLeases', term: 1, leaseMillis: this.clock.monotonicMillis() });
+      this.commit(timeCheckpoint(this.clock.monotonicMillis()));
       this.clock.settle();
     }
   }

@@ -65,7 +65,7 @@ export interface Retention {
   /** Bytes of record payloads. The newest intervals that fit together are kept, and always the last
    * one. */
   readonly bytesMax: number | null;
-  /** Age in lease time. Records are deleted later by up to 2 % or 2 seconds, never earlier. */
+  /** Age in uptime. Records are deleted later by up to 2 % or 2 seconds, never earlier. */
   readonly ageMillisMax: number | null;
 }
 

@@ -34,17 +34,25 @@ export interface RenewLeases {
   readonly leases: readonly LeaseId[];
 }
 
+/** The two times that leaders count and write into the log, milliseconds (leases.ts). */
+export interface LogTime {
+  /** Passes while a server runs. */
+  readonly uptimeMillis: number;
+  /** Passes while the cluster can commit. */
+  readonly leaseMillis: number;
+}
+
 /**
- * Reports the leader's lease time. Expired leases end, each in its own revision, the earliest
+ * Reports the time that the leader counted. Expired leases end, each in its own revision, the earliest
  * first. Only leaders create it: it is refused unless the leader that measured the time also
  * appended it (trap 37).
  */
-export interface ExpireLeases {
+export interface ExpireLeases extends LogTime {
   readonly op: 'expireLeases';
   /** The term in which the leader measured the time. */
   readonly term: Term;
-  /** Lease time. */
-  readonly leaseMillis: number;
+  /** After an outage: leases are first extended to last this long. Otherwise 0. */
+  readonly graceMillis: number;
 }
 
 /** All commands about leases. */

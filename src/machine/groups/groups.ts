@@ -127,8 +127,8 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
     }
   }
 
-  expire(leaseMillis: number): void {
-    for (const delay of this.deadlines.expire(leaseMillis)) this.#endDelay(delay);
+  expire(uptimeMillis: number): void {
+    for (const delay of this.deadlines.expire(uptimeMillis)) this.#endDelay(delay);
   }
 
   freeze(): FrozenPart {

@@ -75,8 +75,8 @@ export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> 
     return { heap: this.#bytes, total: this.#bytes };
   }
 
-  expire(leaseMillis: number): void {
-    for (const used of this.deadlines.expire(leaseMillis)) {
+  expire(uptimeMillis: number): void {
+    for (const used of this.deadlines.expire(uptimeMillis)) {
       this.deadlines.delete(used.id);
       this.#bytes -= bytesOf(used);
     }

@@ -4,6 +4,7 @@
  */
 
 import {
+  flag,
   leaseId,
   leaseIds,
   numbers,
@@ -16,6 +17,8 @@ import { type CommandFormats, place, type RowFormats, sessionTag } from '../comm
 import type { LeaseCommand, LeaseReply } from '../commands/lease-commands.js';
 import type { LeaseRow } from '../snapshot/state-rows.js';
 
+const time = { uptimeMillis: u64, leaseMillis: u64 };
+
 const commands: CommandFormats<LeaseCommand> = {
   grantLease: {
     code: 20,
@@ -24,7 +27,11 @@ const commands: CommandFormats<LeaseCommand> = {
   },
   revokeLease: { code: 21, weight: 'frees', body: record({ tag: sessionTag, lease: leaseId }) },
   renewLeases: { code: 22, weight: 'keeps', body: record({ leases: leaseIds }) },
-  expireLeases: { code: 23, weight: 'keeps', body: record({ term: u64, leaseMillis: u64 }) },
+  expireLeases: {
+    code: 23,
+    weight: 'keeps',
+    body: record({ term: u64, ...time, graceMillis: u64 }),
+  },
 };
 
 const replies: Variants<LeaseReply, 'kind'> = {
@@ -35,10 +42,10 @@ const replies: Variants<LeaseReply, 'kind'> = {
   leasesExpired: { code: 23, body: record({ ...place, leases: u64, leaseMillis: u64 }) },
 };
 
-const deadline = { id: leaseId, ttlMillis: u64, endMillis: u64OrNull };
+const deadline = { id: leaseId, ttlMillis: u64, endMillis: u64OrNull, isExtended: flag };
 
 const rows: RowFormats<LeaseRow> = {
-  leaseTime: { code: 20, place: 'once', body: record({ leaseMillis: u64, lastGiven: u64 }) },
+  leaseTime: { code: 20, place: 'once', body: record({ ...time, lastGiven: u64 }) },
   lease: { code: 21, body: record(deadline) },
   keyLease: { code: 25, place: 'among', body: record(deadline) },
 };

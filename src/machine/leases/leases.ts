@@ -1,11 +1,13 @@
 /**
- * Leases: keys are attached to them and deleted with them. Their expiry depends only on the log, by
- * lease time: milliseconds that leaders measure and write into the log as time checkpoints. It
- * never runs faster than true time, and stops while there is no leader.
+ * Leases: keys are attached to them and deleted with them. Their expiry depends only on the log.
+ * Leaders measure two times, and write them into it as time checkpoints. Leases count in lease
+ * time, which stops while the cluster cannot commit. Ages, delays and other durations that nobody
+ * renews count in uptime, which goes on while a server runs. Neither is faster than true time.
  *
  * Invariants: a granted or renewed lease lasts its full duration from the next time checkpoint in
  * the log. That one was measured after the client's request, so no lease ends early, whichever
- * server leads (docs/adr/0025). A lease ends by a log entry, at the same index on every replica.
+ * server leads (docs/adr/0025). Between two renewals, it is extended at most once (docs/adr/0108).
+ * A lease ends by a log entry, at the same index on every replica.
  */
 
 import sortedBTree from 'sorted-btree';
@@ -19,6 +21,7 @@ import type {
   ExpireLeases,
   GrantLease,
   LeaseCommand,
+  LogTime,
   RevokeLease,
 } from '../commands/lease-commands.js';
 import { refused } from '../commands/refused.js';
@@ -51,7 +54,7 @@ export interface LeaseState {
 /** The read-only part of the leases. */
 export type LeaseBook = Pick<
   Leases,
-  'size' | 'leaseMillis' | 'hasFresh' | 'nextEndMillis' | 'state' | 'isWithin' | 'list' | 'freeze'
+  'size' | 'time' | 'hasFresh' | 'untilNextEnd' | 'state' | 'isWithin' | 'list' | 'freeze'
 >;
 
 /** Estimated bytes of a lease in V8, without its keys. */
@@ -62,7 +65,7 @@ interface LeaseParts {
   /** The store from which leases delete their keys. */
   readonly store: KeyDeletion & { readonly revision: number };
   /** Records age by the same time checkpoints. */
-  readonly streams: { expire(index: Index, leaseMillis: number): void };
+  readonly streams: { expire(index: Index, uptimeMillis: number): void };
   /** Consumers hold records by leases. */
   readonly groups: { release(lease: LeaseId): void };
   /** ZooKeeper's sessions are leases. */
@@ -70,7 +73,7 @@ interface LeaseParts {
     readonly tree: { ephemeralLoadOf(lease: LeaseId): number };
     release(lease: LeaseId): void;
   };
-  /** The other parts that count in lease time. */
+  /** The other parts that count in uptime. */
   readonly timed: readonly Timed[];
 }
 
@@ -84,7 +87,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   readonly #keys = new Map<LeaseId, Set<Attached>>();
   /** The same keys in order, for large leases whose permissions were checked. */
   readonly #sortedKeys = new Map<LeaseId, SortedKeys>();
-  #leaseMillis = 0;
+  #time: LogTime = { uptimeMillis: 0, leaseMillis: 0 };
   /** The last id that the machine chose. */
   #lastGiven = 0;
 
@@ -117,7 +120,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   prepare(command: LeaseCommand, isAdmitted: () => boolean): Iterator<void> | null {
     let id = command.op === 'revokeLease' ? command.lease : 0;
     if (command.op === 'expireLeases') {
-      id = this.#table.firstEnded(Math.max(this.#leaseMillis, command.leaseMillis))?.id ?? 0;
+      id = this.#table.firstEnded(Math.max(this.#time.leaseMillis, command.leaseMillis))?.id ?? 0;
     }
     return this.#isLarge(id) && isAdmitted() ? this.#parts.store.prepareDeletion(id) : null;
   }
@@ -132,9 +135,9 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     return this.#table.size;
   }
 
-  /** Lease time of the last time checkpoint. */
-  get leaseMillis(): number {
-    return this.#leaseMillis;
+  /** The time of the last time checkpoint. */
+  get time(): LogTime {
+    return this.#time;
   }
 
   /** Whether any duration in the machine begins with the next time checkpoint. */
@@ -142,21 +145,22 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     return this.#table.hasFresh || this.#parts.timed.some(({ deadlines }) => deadlines.hasFresh);
   }
 
-  /** Lease time at which the next duration in the machine ends; null: none has an end yet. */
-  get nextEndMillis(): number | null {
-    let first = this.#table.nextEndMillis;
+  /** How long after `now` the next duration in the machine ends, milliseconds. Infinity: none has
+   * an end yet. */
+  untilNextEnd(now: LogTime): number {
+    const never = Number.POSITIVE_INFINITY;
+    let millis = (this.#table.nextEndMillis ?? never) - now.leaseMillis;
     for (const { deadlines } of this.#parts.timed) {
-      const end = deadlines.nextEndMillis;
-      if (end !== null && (first === null || end < first)) first = end;
+      millis = Math.min(millis, (deadlines.nextEndMillis ?? never) - now.uptimeMillis);
     }
-    return first;
+    return millis;
   }
 
   /** Creates a lease. @param id 0: an unused one, at least `from`. @returns its id. */
   grant(id: LeaseId, ttlMillis: number, from: number, kind: Lease['kind'] = 'lease'): LeaseId {
     const given = id === 0 ? this.#free(from) : id;
     assert(!this.exists(given), 'a lease is granted once');
-    this.#table.set({ kind, id: given, ttlMillis, endMillis: null });
+    this.#table.set({ kind, id: given, ttlMillis, endMillis: null, isExtended: false });
     return given;
   }
 
@@ -172,7 +176,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   renew(id: LeaseId): number {
     const lease = this.#table.get(id);
     if (lease === undefined) return 0;
-    if (lease.endMillis !== null) this.#table.set({ ...lease, endMillis: null });
+    if (lease.endMillis !== null) this.#table.set({ ...lease, endMillis: null, isExtended: false });
     return lease.ttlMillis;
   }
 
@@ -185,25 +189,6 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     this.#parts.groups.release(id);
     this.#parts.znodes.release(id);
     return count;
-  }
-
-  /**
-   * Applies a time checkpoint: the duration of fresh leases begins, then expired leases end.
-   * @returns how many ended.
-   */
-  expire(leaseMillis: number): number {
-    this.#leaseMillis = Math.max(this.#leaseMillis, leaseMillis);
-    let ended = 0;
-    let keys = 0;
-    for (const { id } of this.#table.expire(this.#leaseMillis)) {
-      // Only the first one was prepared. The next entry begins with this one.
-      if (ended > 0 && this.#isLarge(id)) break;
-      keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
-      keys += this.revoke(id) as number;
-      ended += 1;
-      if (keys >= keysAtOnceMax) break;
-    }
-    return ended;
   }
 
   exists(id: LeaseId): boolean {
@@ -270,19 +255,18 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
 
   /** Attached keys are not included: their own rows contain the lease. */
   freeze(): FrozenPart {
-    const { leaseMillis } = this;
-    return { rows: rowsOf({ leaseMillis, lastGiven: this.#lastGiven }, this.#table.freeze()) };
+    return { rows: rowsOf({ ...this.#time, lastGiven: this.#lastGiven }, this.#table.freeze()) };
   }
 
   restore(row: LeaseRow): void {
     if (row.kind === 'leaseTime') {
-      this.#leaseMillis = row.leaseMillis;
+      this.#time = { uptimeMillis: row.uptimeMillis, leaseMillis: row.leaseMillis };
       this.#lastGiven = row.lastGiven;
       return;
     }
     const { id, ttlMillis, endMillis } = row;
     const isSound = id !== 0 && ttlMillis >= 1 && ttlMillis <= leaseTtlMillisMax;
-    const isInTime = endMillis === null || endMillis <= this.#leaseMillis + ttlMillis;
+    const isInTime = endMillis === null || endMillis <= this.#time.leaseMillis + ttlMillis;
     if (!isSound || !isInTime || this.size >= leasesMax || !this.#table.restore(row)) {
       throw new StateRowError('a lease that cannot be');
     }
@@ -338,16 +322,49 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     return { kind: 'leaseRevoked', keys, revision: this.#parts.store.revision, index, term };
   }
 
-  #doExpire(meta: ApplyMeta, { term: counted, leaseMillis }: ExpireLeases): Reply {
+  #doExpire(meta: ApplyMeta, command: ExpireLeases): Reply {
     const { index, term } = meta;
+    const { term: counted, graceMillis } = command;
     // The time of a deposed leader is not comparable with that of its successors (trap 37).
     if (counted !== term) {
       return refused(meta, 'CONFLICT', `lease time of term ${counted} in an entry of term ${term}`);
     }
-    const leases = this.expire(leaseMillis);
-    this.#parts.streams.expire(index, this.#leaseMillis);
-    for (const part of this.#parts.timed) part.expire(this.#leaseMillis);
-    return { kind: 'leasesExpired', leases, leaseMillis: this.#leaseMillis, index, term };
+    const uptimeMillis = Math.max(this.#time.uptimeMillis, command.uptimeMillis);
+    const leaseMillis = Math.max(this.#time.leaseMillis, command.leaseMillis);
+    this.#time = { uptimeMillis, leaseMillis };
+    if (graceMillis > 0) this.#extend(leaseMillis, graceMillis);
+    const leases = this.#expire(leaseMillis);
+    this.#parts.streams.expire(index, uptimeMillis);
+    for (const part of this.#parts.timed) part.expire(uptimeMillis);
+    return { kind: 'leasesExpired', leases, leaseMillis, index, term };
+  }
+
+  /** Gives the owners of leases that are about to end time to reconnect after an outage. Only once
+   * for each renewal: otherwise repeated elections would keep the lease of a dead owner for ever. */
+  #extend(leaseMillis: number, graceMillis: number): void {
+    for (const lease of this.#table.endingBefore(leaseMillis + graceMillis)) {
+      if (lease.isExtended) continue;
+      const endMillis = leaseMillis + Math.min(graceMillis, lease.ttlMillis);
+      this.#table.set({ ...lease, endMillis, isExtended: true });
+    }
+  }
+
+  /**
+   * Applies a time checkpoint: the duration of fresh leases begins, then expired leases end.
+   * @returns how many ended.
+   */
+  #expire(leaseMillis: number): number {
+    let ended = 0;
+    let keys = 0;
+    for (const { id } of this.#table.expire(leaseMillis)) {
+      // Only the first one was prepared. The next entry begins with this one.
+      if (ended > 0 && this.#isLarge(id)) break;
+      keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
+      keys += this.revoke(id) as number;
+      ended += 1;
+      if (keys >= keysAtOnceMax) break;
+    }
+    return ended;
   }
 
   /** Returns an unused id. It continues after the last chosen one, so that ids which clients chose
@@ -365,7 +382,7 @@ function* namesOf(versions: Iterable<Attached>): Generator<ByteText> {
 }
 
 function* rowsOf(
-  time: { readonly leaseMillis: number; readonly lastGiven: number },
+  time: LogTime & { readonly lastGiven: number },
   leases: Iterable<Lease>,
 ): Generator<LeaseRow> {
   yield { kind: 'leaseTime', ...time };

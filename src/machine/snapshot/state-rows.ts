@@ -76,11 +76,11 @@ export interface ViewsRow {
   readonly views: readonly StreamView[];
 }
 
-/** A time checkpoint of lease time (time-checkpoints.ts), by ascending index. */
+/** A time checkpoint (time-checkpoints.ts), by ascending index. */
 export interface TimeCheckpointRow {
   readonly kind: 'reading';
   readonly index: Index;
-  readonly leaseMillis: number;
+  readonly uptimeMillis: number;
 }
 
 /** Marks of a stream (time-index.ts), beginning with the one at or before the first kept record. */
@@ -175,14 +175,20 @@ export type LeaseRow =
   /** Always there, before the leases. */
   | {
       readonly kind: 'leaseTime';
+      readonly uptimeMillis: number;
       readonly leaseMillis: number;
       /** The last id that the machine chose for a lease. */
       readonly lastGiven: number;
     }
   /** A lease, by ascending id. Its keys are not here: their own rows contain the lease. A
    * `keyLease` was created for a key with a time to live. */
-  | ({ readonly kind: 'lease' } & Deadline<LeaseId>)
-  | ({ readonly kind: 'keyLease' } & Deadline<LeaseId>);
+  | ({ readonly kind: 'lease' } & LeaseDeadline)
+  | ({ readonly kind: 'keyLease' } & LeaseDeadline);
+
+interface LeaseDeadline extends Deadline<LeaseId> {
+  /** It was extended after an outage, and has not been renewed since. */
+  readonly isExtended: boolean;
+}
 
 /** Revisions that a store skipped when it was imported, without the two ends. The other store may
  * have used them for changes that this one does not have. */

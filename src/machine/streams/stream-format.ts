@@ -432,7 +432,7 @@ function partCount(count: number): number {
 }
 
 const rows: RowFormats<StreamRows> = {
-  reading: { code: 22, body: record({ index: u64, leaseMillis: u64 }) },
+  reading: { code: 22, body: record({ index: u64, uptimeMillis: u64 }) },
   stream: {
     code: 9,
     body: record({

@@ -173,8 +173,8 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
    * Applies the time checkpoint at `index`, and deletes records that are too old. No record is
    * deleted before it has reached the age limit (time-checkpoints.ts).
    */
-  expire(index: Index, leaseMillis: number): void {
-    this.#timeCheckpoints.take(index, leaseMillis);
+  expire(index: Index, uptimeMillis: number): void {
+    this.#timeCheckpoints.take(index, uptimeMillis);
     this.#shortestAgeMillis = Number.POSITIVE_INFINITY;
     this.#holdsAging = false;
     for (const stream of [...this.#aging]) {

@@ -1,5 +1,5 @@
 /**
- * The age of log entries. Leaders write time checkpoints of lease time (leases.ts) into the log;
+ * The age of log entries. Leaders write time checkpoints of uptime (leases.ts) into the log;
  * this file stores the index of each. Wall clocks are not used.
  *
  * Invariant: everything in the log before a time checkpoint was there when its time was measured.
@@ -20,7 +20,7 @@ const checkpointsMax = 8192;
 
 /** The time checkpoints of a machine. */
 export class TimeCheckpoints {
-  /** Index and lease time of each time checkpoint. Both ascend. */
+  /** Index and uptime of each time checkpoint. Both ascend. */
   readonly #indexes: Index[] = [];
   readonly #millis: number[] = [];
 
@@ -29,10 +29,10 @@ export class TimeCheckpoints {
     return this.#indexes.at(-1) ?? 0;
   }
 
-  /** Adds the time checkpoint at `index`. `leaseMillis` never falls. */
-  take(index: Index, leaseMillis: number): void {
+  /** Adds the time checkpoint at `index`. `uptimeMillis` never falls. */
+  take(index: Index, uptimeMillis: number): void {
     this.#indexes.push(index);
-    this.#millis.push(leaseMillis);
+    this.#millis.push(uptimeMillis);
     if (this.#millis.length >= checkpointsMax) this.#thin();
   }
 
@@ -58,13 +58,13 @@ export class TimeCheckpoints {
   }
 
   /** Restores the next row. @throws StateRowError when it is out of order. */
-  restore({ index, leaseMillis }: TimeCheckpointRow): void {
-    const isNext = index > this.lastIndex && leaseMillis >= (this.#millis.at(-1) ?? 0);
+  restore({ index, uptimeMillis }: TimeCheckpointRow): void {
+    const isNext = index > this.lastIndex && uptimeMillis >= (this.#millis.at(-1) ?? 0);
     if (!isNext || this.#millis.length >= checkpointsMax) {
       throw new StateRowError('a time checkpoint too many, or out of order');
     }
     this.#indexes.push(index);
-    this.#millis.push(leaseMillis);
+    this.#millis.push(uptimeMillis);
   }
 
   /** Drops time checkpoints that are close to others, relative to their age. Entries before a
@@ -92,6 +92,6 @@ function* rowsOf(
   millis: readonly number[],
 ): Generator<TimeCheckpointRow> {
   for (const [at, index] of indexes.entries()) {
-    yield { kind: 'reading', index, leaseMillis: millis[at] as number };
+    yield { kind: 'reading', index, uptimeMillis: millis[at] as number };
   }
 }

@@ -168,8 +168,8 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     this.listener?.ended(lease);
   }
 
-  expire(leaseMillis: number): void {
-    for (const { id: path } of this.deadlines.expire(leaseMillis)) {
+  expire(uptimeMillis: number): void {
+    for (const { id: path } of this.deadlines.expire(uptimeMillis)) {
       this.deadlines.delete(path);
       if (this.#tree.find(path)?.children === 0) this.#remove([path]);
     }

@@ -36,7 +36,7 @@ const waitingMax = 4096;
  * ticks that have no work (docs/adr/0099). */
 const busyTicks = 20;
 
-/** The longest sleep, milliseconds. `LeaseTime` would take a second for a pause of the process. */
+/** The longest sleep, milliseconds. `TimeCounter` takes a second for a pause of the process. */
 const sleepMillisMax = 500;
 
 /** A request that the core rejected. */

@@ -113,6 +113,11 @@ export class DiskAlarm {
     );
   }
 
+  /** Whether full disks keep writes from this server's log: its own, or those of a majority. */
+  get blocksWrites(): boolean {
+    return this.#shortage !== null || this.#blockedAt !== null;
+  }
+
   /** The last index that this server can apply while its disk is full. */
   get reach(): Index {
     if (this.#shortage === null) return Number.POSITIVE_INFINITY;

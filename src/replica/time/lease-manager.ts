@@ -1,13 +1,13 @@
 /**
- * Expires leases. The leader writes time checkpoints of lease time to the log: when leases have
- * expired, when new or renewed ones start to count, and regularly in between, so that a restart
- * loses little time. Records of streams age by the same checkpoints
- * (machine/streams/time-checkpoints). The machine decides which leases expire
- * (machine/leases/leases).
+ * Expires leases. The leader writes time checkpoints to the log: when something has expired, when
+ * new or renewed leases start to count, and regularly in between, so that a restart loses little
+ * time. The machine decides what expires (machine/leases/leases). Every server also watches for
+ * outages, in which the cluster cannot commit, and so no lease can be renewed (docs/adr/0108).
  *
- * Invariants: a new leader writes no checkpoint before it has applied all entries of former
- * leaders, and expires no lease before clients had time to find it and renew. Checkpoints contain
- * the leader's term: in the log of another leader they are rejected (trap 37).
+ * Invariants: lease time stands still during an outage. Every leader that commits puts about half
+ * of its time into the log at least, so leases end however often the leader changes. A new leader
+ * writes no checkpoint before it has applied all entries of former leaders. Checkpoints contain the
+ * leader's term: in the log of another leader they are rejected (trap 37).
  */
 
 import { assert } from '../../base/assert.js';
@@ -17,18 +17,25 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
+import type { LogTime } from '../../machine/commands/lease-commands.js';
 import { commandFormats } from '../../machine/formats.js';
 import type { LeaseBook, LeaseState } from '../../machine/leases/leases.js';
 import type { Machine } from '../../machine/machine.js';
-import type { Entry, Term } from '../../raft/types.js';
+import type { RaftCore } from '../../raft/core.js';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
 import { decodeCommand, encodeCommand } from '../../wire/log/command-codec.js';
 import type { CommandOutcome } from '../api.js';
 import type { Requests } from '../consensus/requests.js';
+import type { DiskAlarm } from '../health/disk-alarm.js';
+import { TimeCounter } from './time-counter.js';
 
-/** How long a new leader expires no lease, milliseconds. Clients with a keepalive due find it
- * within about 100 ms, because their requests are held until then. */
-const graceMillis = 500;
+/** After an outage, owners get as long as it lasted to renew their leases, because clients retry
+ * less often the longer it lasts. The least is for a fail-over: requests are held meanwhile, and
+ * reach the new leader within about 100 ms. The most covers several of the attempts that
+ * ZooKeeper's client makes every second or two. Milliseconds. */
+const graceMillisMin = 500;
+const graceMillisMax = 5000;
 
 /** A new or renewed lease counts from the next checkpoint, at most this much later, milliseconds.
  * So four checkpoints a second serve all keepalives. */
@@ -46,24 +53,37 @@ const keyOverheadBytes = 4;
 
 export interface LeaseManagerDeps {
   readonly clock: Clock;
+  readonly core: Pick<RaftCore, 'lastIndex' | 'electionTimeoutTicks'>;
   readonly machine: Pick<Machine, 'checkpointDueMillis'> & { readonly leases: LeaseBook };
   readonly requests: Pick<Requests, 'executeHere'>;
+  readonly alarm: Pick<DiskAlarm, 'blocksWrites'>;
 }
 
 /** Manages the leases on one server. */
 export class LeaseManager {
+  readonly #tickMillis: number;
   readonly #deps: LeaseManagerDeps;
-  readonly #time: LeaseTime;
-  /** The term in which this server leads; null when it does not. */
-  #term: Term | null = null;
-  /** From when on leases may expire, monotonic; null until an entry of this term is applied. */
-  #endsFrom: number | null = null;
+  readonly #time: TimeCounter;
+  #leads = false;
+  #term: Term = 0;
+  #leader: MemberId = noMember;
+  /** The last entry that was applied since the start. */
+  #appliedIndex: Index = 0;
+  #appliedTerm: Term | null = null;
+  /** The last tick at which the log had moved on or nothing waited in it; monotonic. */
+  #progressAt = 0;
+  #progressIndex: Index = 0;
+  /** Uptime at which this server began to commit as the leader; null: it has not. */
+  #ledFromMillis: number | null = null;
+  /** The term of the last checkpoint that this server has proposed since its start. */
+  #checkpointTerm: Term | null = null;
   /** A checkpoint has been proposed and is not applied yet. */
   #isSaying = false;
 
-  constructor(deps: LeaseManagerDeps) {
+  constructor(options: { readonly tickMillis: number }, deps: LeaseManagerDeps) {
+    this.#tickMillis = options.tickMillis;
     this.#deps = deps;
-    this.#time = new LeaseTime(deps.machine.leases.leaseMillis, deps.clock);
+    this.#time = new TimeCounter(deps.machine.leases.time, deps.clock);
   }
 
   /** The state of a lease, as far as this server knows; null when it does not exist. It never
@@ -72,47 +92,89 @@ export class LeaseManager {
     const state = this.#deps.machine.leases.state(lease);
     if (state === null) return null;
     const { endMillis, ttlMillis } = state;
-    const leftMillis = endMillis === null ? ttlMillis : Math.max(0, endMillis - this.#time.now());
+    const { leaseMillis } = this.#time.now();
+    const leftMillis = endMillis === null ? ttlMillis : Math.max(0, endMillis - leaseMillis);
     const { keys, more } = withKeys ? keysOf(state) : noKeys;
     return { lease, ttlMillis, remainingMillis: leftMillis, keys, more };
   }
 
-  roleChanged(leads: boolean, term: Term): void {
-    const now = leads ? term : null;
-    if (now === this.#term) return;
-    this.#term = now;
-    this.#endsFrom = null;
+  roleChanged(leads: boolean, term: Term, leader: MemberId): void {
+    if (term === this.#term && leader === this.#leader) return;
+    // The loss of a majority is noticed late: the leader resigns after one election timeout, and
+    // its followers miss it after another.
+    const lateMillis = this.#hasWorkingLeader ? 2 * this.#electionMillis : 0;
+    this.#time.backdateOutage(lateMillis, this.#deps.machine.leases.time);
+    this.#leads = leads;
+    this.#term = term;
+    this.#leader = leader;
+    this.#ledFromMillis = null;
   }
 
   applied(entry: Entry, reply: Reply | null): void {
-    const isOwn = entry.term === this.#term;
-    // A leader does not reset its count to its own checkpoint, which is older by now.
-    if (reply?.kind === 'leasesExpired' && !isOwn) this.#time.heard(reply.leaseMillis);
-    if (this.#endsFrom !== null || !isOwn) return;
-    this.#endsFrom = this.#deps.clock.monotonicMillis() + graceMillis;
+    this.#appliedIndex = entry.index;
+    this.#appliedTerm = entry.term;
+    if (reply?.kind !== 'leasesExpired') return;
+    const { time } = this.#deps.machine.leases;
+    // A server does not go back to its own checkpoint, which may be a whole outage old by now.
+    if (entry.term === this.#checkpointTerm) return this.#time.advanceTo(time);
+    this.#time.continueFrom(time);
+    // The grace for the outages so far is up to this leader.
+    if (this.#hasWorkingLeader) this.#time.takeOutageMillis();
   }
 
   /** Once a tick. */
   ticked(): void {
-    const { clock, machine, requests } = this.#deps;
+    const isStalled = this.#checkStall();
+    const isOutage = !this.#hasWorkingLeader || isStalled || this.#deps.alarm.blocksWrites;
+    this.#time.setOutage(isOutage);
+    if (this.#leads && !isOutage && !this.#isSaying) this.#maybeWriteCheckpoint();
+  }
+
+  /** Whether there is a leader that has committed an entry of its term. */
+  get #hasWorkingLeader(): boolean {
+    return this.#leader !== noMember && this.#appliedTerm === this.#term;
+  }
+
+  get #electionMillis(): number {
+    return this.#deps.core.electionTimeoutTicks * this.#tickMillis;
+  }
+
+  /** Whether entries have waited for an election timeout, as when disks hang but heartbeats go on.
+   * That first part of the wait counts: otherwise no lease would end on slow disks. */
+  #checkStall(): boolean {
+    const { clock, core } = this.#deps;
+    const now = clock.monotonicMillis();
+    const applied = this.#appliedIndex;
+    if (applied > this.#progressIndex || applied >= core.lastIndex) this.#progressAt = now;
+    this.#progressIndex = applied;
+    return now - this.#progressAt > this.#electionMillis;
+  }
+
+  #maybeWriteCheckpoint(): void {
+    const { machine, requests } = this.#deps;
     const { leases } = machine;
-    const leaseMillis = this.#time.now();
-    if (this.#term === null || this.#endsFrom === null || this.#isSaying) return;
+    const now = this.#time.now();
+    this.#ledFromMillis ??= now.uptimeMillis;
+    const ledMillis = now.uptimeMillis - this.#ledFromMillis;
     const dueMillis = machine.checkpointDueMillis ?? Number.POSITIVE_INFINITY;
-    if (leaseMillis < dueMillis && !isDue(leases, leaseMillis)) return;
-    const isEnd = leases.nextEndMillis !== null && leases.nextEndMillis < leaseMillis;
-    if (isEnd && clock.monotonicMillis() < this.#endsFrom) return;
+    if (now.uptimeMillis < dueMillis && !isDue(leases, now, ledMillis)) return;
     this.#isSaying = true;
-    const command = encodeCommand({ op: 'expireLeases', term: this.#term, leaseMillis });
+    this.#checkpointTerm = this.#term;
+    const graceMillis = graceAfter(this.#time.takeOutageMillis());
+    const command = encodeCommand({ op: 'expireLeases', term: this.#term, ...now, graceMillis });
     // After an error, the next tick writes a newer checkpoint.
     requests.executeHere(command, (outcome) => {
       this.#isSaying = false;
       // One entry expires a limited number of leases. If more are due, write the next one at once.
       const isRead = outcome.ok && outcome.value.kind === 'leasesExpired';
-      const { nextEndMillis } = leases;
-      if (isRead && nextEndMillis !== null && nextEndMillis < leases.leaseMillis) this.ticked();
+      if (isRead && leases.untilNextEnd(leases.time) < 0) this.ticked();
     });
   }
+}
+
+function graceAfter(outageMillis: number): number {
+  if (outageMillis === 0) return 0;
+  return Math.ceil(Math.min(Math.max(outageMillis, graceMillisMin), graceMillisMax));
 }
 
 const noKeys = { keys: [], more: false } as const;
@@ -129,57 +191,16 @@ function keysOf(state: LeaseState): Pick<LeaseStatus, 'keys' | 'more'> {
   return { keys, more: false };
 }
 
-/** Whether the leases need a checkpoint now, at lease time `leaseMillis`. */
-function isDue(leases: LeaseBook, leaseMillis: number): boolean {
-  const sinceMillis = leaseMillis - leases.leaseMillis;
+/** Whether the leases need a checkpoint now. @param ledMillis for how long this server has led */
+function isDue(leases: LeaseBook, now: LogTime, ledMillis: number): boolean {
+  const sinceMillis = now.uptimeMillis - leases.time.uptimeMillis;
   if (leases.hasFresh && sinceMillis >= freshMillisMax) return true;
-  const { nextEndMillis } = leases;
-  if (nextEndMillis === null) return false;
-  const leftMillis = nextEndMillis - leaseMillis;
-  return leftMillis < 0 || sinceMillis >= Math.max(readingMillisMin, leftMillis / endShare);
-}
-
-/** The most that lease time advances between two calls, milliseconds. A leader that pauses for
- * longer loses its leadership, unless it is the only voter. */
-const stepMillisMax = 1000;
-
-/**
- * Lease time (machine/leases/leases) as one server counts it: the last checkpoint in the log, plus
- * the time since then by its own monotonic clock. Every server counts, so a new leader continues
- * the count, and the time without a leader is included.
- *
- * Invariant: it is never ahead of the leader's, except for the drift of this server's clock since
- * the last checkpoint. A checkpoint is applied later than it was taken, so the count may be too
- * low, never too high. Wall clocks are not used (trap 35), and jumps of the monotonic clock are
- * limited by `stepMillisMax`.
- */
-export class LeaseTime {
-  readonly #clock: Clock;
-  /** Lease time at `#countedAt`. */
-  #millis: number;
-  #countedAt: number;
-
-  /** @param leaseMillis the machine's lease time. */
-  constructor(leaseMillis: number, clock: Clock) {
-    this.#clock = clock;
-    this.#millis = leaseMillis;
-    this.#countedAt = clock.monotonicMillis();
-  }
-
-  /** Lease time now, whole milliseconds. Call it at least twice a second: the time between two
-   * calls counts for at most `stepMillisMax`. */
-  now(): number {
-    const at = this.#clock.monotonicMillis();
-    this.#millis += Math.min(at - this.#countedAt, stepMillisMax);
-    this.#countedAt = at;
-    return Math.floor(this.#millis);
-  }
-
-  /** Continues from the applied checkpoint of another server, even if the own count was higher. */
-  heard(leaseMillis: number): void {
-    this.#millis = leaseMillis;
-    this.#countedAt = this.#clock.monotonicMillis();
-  }
+  const leftMillis = leases.untilNextEnd(now);
+  if (leftMillis === Number.POSITIVE_INFINITY) return false;
+  const intervalMillis = Math.max(readingMillisMin, leftMillis / endShare);
+  // What is not in the log may be lost with the leader. So a new one begins with short intervals,
+  // and doubles them.
+  return leftMillis < 0 || sinceMillis >= Math.min(intervalMillis, ledMillis / 2);
 }
 
 /** Time between two commands, milliseconds: short compared with the shortest TTL. */
