@@ -103,6 +103,22 @@ test('a lease is lost at the moment at which its life has ended', async () => {
   assert.ok(lease.signal.aborted);
 });
 
+test('a grant that arrives too late is repeated, unless the caller chose the number', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.put('session', 'open'));
+  cluster.fate = () => 'mute';
+  const any = client.lease({ ttlMillis: 1000 });
+  const chosen = errorOf(client.lease({ ttlMillis: 1000, id: 777 }));
+  await clock.pass(2500);
+  cluster.fate = () => 'done';
+  const lease = await clock.until(any);
+  assert.is((await clock.until(chosen)).code, 'LEASE_NOT_FOUND');
+  await clock.pass(5000);
+  assert.ok(lease.remainingMillis > 0);
+  assert.equal(cluster.machine.leases.list(0, 9), [lease.id]);
+});
+
 test('a short lease is kept beside long ones', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();

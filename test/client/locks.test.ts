@@ -9,10 +9,10 @@ import type { QuorateError } from '../../src/base/errors.js';
 import type { LeaseId } from '../../src/base/lease-id.js';
 import { Rng } from '../../src/base/rng.js';
 import { KeyCalls } from '../../src/client/calls/key-calls.js';
-import type { Lock } from '../../src/client/calls/lock-calls.js';
+import type { Leadership, Lock } from '../../src/client/calls/lock-calls.js';
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
-import type { MemoryCluster } from './memory-cluster.js';
+import type { Fate, MemoryCluster } from './memory-cluster.js';
 import { error, errorOf, three, world } from './world.js';
 
 const textOf = (leader: { readonly value: Uint8Array } | null): string | null =>
@@ -256,6 +256,78 @@ test('who waits is patient with a cluster that is away for long', async () => {
   cluster.fate = () => 'done';
   cluster.readError = null;
   assert.ok((await clock.until(waiting)).token > lock.token);
+});
+
+/** Ways to take a name with a lease of one second. */
+const takers: Record<string, (client: Client) => Promise<Lock | Leadership>> = {
+  lock: (client) => client.lock('a', { ttlMillis: 1000 }),
+  semaphore: (client) => client.lock('a', { ttlMillis: 1000, holders: 2 }),
+  'lock without waiting': (client) => client.lock('a', { ttlMillis: 1000, waitMillis: 0 }),
+  election: (client) => client.elect('a', 'me', { ttlMillis: 1000 }),
+};
+
+/** What happens to the grant and to the key during an election. */
+const elections: Record<string, readonly [grant: Fate, key: Fate]> = {
+  'nothing is done': ['lost', 'lost'],
+  'the lease expires without its key': ['mute', 'lost'],
+  'the lease expires with its key': ['mute', 'mute'],
+  'only the answer about the key is late': ['done', 'mute'],
+};
+
+for (const [kind, take] of Object.entries(takers)) {
+  for (const [what, [grant, key]] of Object.entries(elections)) {
+    test(`${kind}: it is taken after an election in which ${what}`, async () => {
+      const { clock, cluster } = world();
+      const client = clientOf(cluster);
+      await clock.until(client.put('session', 'open'));
+      cluster.fate = ({ op }) => (op === 'grantLease' ? grant : op === 'txn' ? key : 'lost');
+      const taking = take(client);
+      watched(taking);
+      await clock.pass(2500);
+      cluster.fate = () => 'done';
+      const held = await clock.until(taking);
+      await clock.pass(100);
+      const { keys } = await clock.until(client.range({ from: 'election/', to: 'lock0' }));
+      assert.equal(
+        keys.map(({ createRevision }) => createRevision),
+        [held.token],
+      );
+      assert.is(cluster.machine.leases.size, 1);
+      await clock.pass(5000);
+      assert.not.ok(held.signal.aborted);
+    });
+  }
+}
+
+test('a lock whose leases all expire on their way fails at its time limit', async () => {
+  const { clock, cluster } = world();
+  const client = clientOf(cluster);
+  await clock.until(client.put('session', 'open'));
+  cluster.commandMillis = 1500;
+  const beganMillis = clock.monotonicMillis();
+  const taking = client.lock('a', { ttlMillis: 1000, timeoutMillis: 8000 });
+  const { code } = await clock.until(errorOf(taking));
+  const tookMillis = clock.monotonicMillis() - beganMillis;
+  assert.is(code, 'TIMEOUT');
+  assert.ok(tookMillis >= 8000 && tookMillis <= 8200, `${tookMillis} ms`);
+});
+
+test('a waiter does not wait for the place that it had before an outage', async () => {
+  const { clock, cluster } = world();
+  const [holder, waiter] = [clientOf(cluster), clientOf(cluster)];
+  const lock = await clock.until(holder.lock('a'));
+  const waiting = waiter.lock('a');
+  await clock.pass(500);
+  // No lease expires at the servers.
+  cluster.stopLeases();
+  for (const address of three) cluster.kill(address);
+  await clock.pass(60_000);
+  for (const address of three) cluster.revive(address);
+  await clock.until(lock.release());
+  const state = watched(waiting);
+  await clock.pass(5000);
+  assert.ok(state.value !== undefined);
+  assert.is(cluster.machine.leases.size, 1);
 });
 
 test('a client that is closed gives its locks back, those that it waits for too', async () => {

@@ -59,7 +59,7 @@ export const lockMutants: readonly Mutant[] = [
     name: 'place-kept-by-who-gave-up',
     traps: [],
     file: 'src/client/calls/lock-queue.ts',
-    from: '    } catch (error) {\n      leave(lease);\n',
+    from: '    } catch (error) {\n      this.#leave(() => lease.revoke(), patience);\n',
     to: '    } catch (error) {\n',
     killer: { file: locksTest, test: 'who does not wait for ever is told who holds it' },
     why: 'a lock goes to someone who does not want it any more, and stays there',

@@ -106,6 +106,18 @@ export abstract class Caller {
   }
 }
 
+/** For a call that begins now and may need several requests. Returns a function that gives the
+ * limits of a further request: the time that the call has left. */
+export function remainingLimits(core: ClientCore, limits: CallLimits): () => CallLimits {
+  const { runningClock, settings } = core;
+  const { timeoutMillis = settings.timeoutMillis, signal } = limits;
+  const deadlineMillis = runningClock.monotonicMillis() + timeoutMillis;
+  return () => {
+    const leftMillis = Math.ceil(deadlineMillis - runningClock.monotonicMillis());
+    return { timeoutMillis: Math.max(leftMillis, 1), signal };
+  };
+}
+
 const closedText = 'this client is closed, and nothing was done: connect again';
 
 function lengthOf(work: Work): number {

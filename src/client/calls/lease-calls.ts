@@ -19,8 +19,13 @@ import type {
   LeaseStatus,
   LeasesResult,
 } from '../types/calls.js';
+import { remainingLimits } from './caller.js';
 import { KeyCalls } from './key-calls.js';
 import { type Lease, LeaseKeeper } from './lease.js';
+
+/** A lease whose grant took this share of its time to live, for example during an election, is
+ * renewed before the program gets it. */
+const lateShare = 1 / 2;
 
 /** Calls about leases. */
 export abstract class LeaseCalls extends KeyCalls {
@@ -39,13 +44,24 @@ export abstract class LeaseCalls extends KeyCalls {
   }
 
   /** Grants a lease and keeps it alive until it is revoked or lost. If it is lost, its `signal` is
-   * aborted. Rejects with CONFLICT if the requested number is taken. */
+   * aborted. Rejects with CONFLICT if the requested number is taken, and with LEASE_NOT_FOUND if
+   * the lease with that number expired before the answer arrived. */
   async lease(options?: LeaseOptions): Promise<Lease> {
-    const sentAt = this.core.clock.monotonicMillis();
-    const lease = this.keeper.keep(await this.grantLease(options), sentAt);
-    if (lease.remainingMillis > 0) return lease;
-    await lease.revoke();
-    throw new QuorateError('TIMEOUT', 'the lease expired before the client received it');
+    const read = takes.grantLease.options(options);
+    const { clock } = this.core;
+    const limits = remainingLimits(this.core, read);
+    let sentAt = clock.monotonicMillis();
+    const granted = await this.grantLease(read);
+    while (clock.monotonicMillis() - sentAt > granted.ttlMillis * lateShare) {
+      sentAt = clock.monotonicMillis();
+      const [ttlMillis] = await this.renewLeases([granted.id], limits());
+      if (ttlMillis !== 0) continue;
+      // The caller may have attached keys to a number that it chose. They are gone.
+      if (read.id === undefined) return await this.lease({ ...read, ...limits() });
+      const message = `lease ${granted.id} expired before the client received it: grant it again`;
+      throw new QuorateError('LEASE_NOT_FOUND', message);
+    }
+    return this.keeper.keep(granted, sentAt);
   }
 
   /** Grants a lease, but does not keep it alive. */

@@ -205,7 +205,7 @@ export class LeaseKeeper {
     let due: Lease[] = [];
     for (const lease of this.#leases) {
       if (lease.remainingMillis === 0) {
-        // A new leader gives each lease its whole time again.
+        // The servers may still have it: they do not count the time of an outage.
         this.#leaving.add(lease.id);
         this.#lose(lease, 'no server could renew it in time');
       } else if (lease.isDue(now)) due.push(lease);

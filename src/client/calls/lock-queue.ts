@@ -19,7 +19,7 @@ import type { ClientCore } from '../core.js';
 import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
 import type { Leader } from '../types/calls.js';
 import type { KeyCondition, Keys, RangeOptions, RangeRead } from '../types/key-shapes.js';
-import type { CallLimits } from './caller.js';
+import { type CallLimits, remainingLimits } from './caller.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
 
@@ -86,9 +86,10 @@ export class LockQueue {
     const patience = new Patience(this.#deps.core.clock, options);
     const { signal } = patience;
     try {
-      let place = await this.#enter(value, options);
+      let place = await this.#enter(value, options, signal);
       while (!(await this.#isFirst(place, signal))) {
-        place = await this.#persist(() => this.#enter(value, { ...options, signal }), signal);
+        const enter = () => this.#enter(value, { ...options, signal }, signal);
+        place = await this.#persist(enter, signal);
       }
       return place;
     } catch (error) {
@@ -134,8 +135,23 @@ export class LockQueue {
     }
   }
 
-  /** Takes a place at the end. */
-  async #enter(value: Uint8Array, options: LockQueueOptions): Promise<Place> {
+  /** Takes a place at the end, within the time limit of `options`.
+   * @param waiting aborted when the client no longer waits for the name */
+  async #enter(value: Uint8Array, options: LockQueueOptions, waiting: AbortSignal): Promise<Place> {
+    const limits = remainingLimits(this.#deps.core, options);
+    let place = await this.#tryEnter(value, options, waiting);
+    while (place === null) {
+      place = await this.#tryEnter(value, { ...options, ...limits() }, waiting);
+    }
+    return place;
+  }
+
+  /** @returns null if it needs another lease: this one has expired, or its number is taken. */
+  async #tryEnter(
+    value: Uint8Array,
+    options: LockQueueOptions,
+    waiting: AbortSignal,
+  ): Promise<Place | null> {
     const { client, core } = this.#deps;
     const { rng } = core;
     const { ttlMillis, timeoutMillis, signal } = options;
@@ -152,16 +168,24 @@ export class LockQueue {
       if (hasCode(reason, 'CONFLICT')) {
         // Another client has a lease with this number, and the key is now attached to it.
         if (put.status === 'fulfilled') await this.#deps.client.delete(put.value.key, limits);
-        return await this.#enter(value, options);
+        return null;
       }
+      if (hasCode(reason, 'LEASE_NOT_FOUND')) return null;
       // If it was granted after all, nobody keeps it alive.
-      client.revokeLease(id).catch(() => {});
+      this.#leave(() => client.revokeLease(id), waiting);
       throw reason;
     }
     const lease = leased.value;
-    if (put.status === 'fulfilled') return { ...put.value, lease };
-    leave(lease);
+    if (put.status === 'fulfilled' && lease.remainingMillis > 0) return { ...put.value, lease };
+    this.#leave(() => lease.revoke(), waiting);
+    if (put.status === 'fulfilled' || hasCode(put.reason, 'LEASE_NOT_FOUND')) return null;
     throw put.reason;
+  }
+
+  /** Gives up a place, without waiting for the answer. A lease outlasts an outage, so this is
+   * repeated while the client waits: its next place would wait for the old one to expire. */
+  #leave(revoke: () => Promise<unknown>, waiting: AbortSignal): void {
+    this.#persist(revoke, waiting).catch(() => {});
   }
 
   async #put(value: Uint8Array, lease: number, limits: CallLimits): Promise<Omit<Place, 'lease'>> {
@@ -210,7 +234,7 @@ export class LockQueue {
         `"${key}" is first in the queue, but its lease has expired`,
       );
     } catch (error) {
-      leave(lease);
+      this.#leave(() => lease.revoke(), patience);
       const isLost = hasCode(error, 'LEASE_NOT_FOUND') && !this.#deps.core.isEnded;
       if (!isLost) throw error;
       patience.throwIfAborted();
@@ -294,6 +318,7 @@ class Patience {
   end(): void {
     this.#timer?.cancel();
     this.#watch?.stop();
+    this.#stop.abort();
   }
 
   #abort(signal: AbortSignal): void {
@@ -303,11 +328,6 @@ class Patience {
   #timeIsUp(): void {
     this.#stop.abort(new QuorateError('LOCKED', 'it did not become free in time'));
   }
-}
-
-/** Gives up a place. No need to wait for the answer: the place ends with its lease anyway. */
-function leave(lease: Lease): void {
-  lease.revoke().catch(() => {});
 }
 
 function leaderOf({ keys: [first] }: RangeRead): Leader | null {
