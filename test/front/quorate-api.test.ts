@@ -242,8 +242,8 @@ test('a client that stops waiting for a lock, or whose lease ends, does not get 
   const expired = client.failure('Lock', request);
   await next.next();
   await client.call('RevokeLease', request);
+  assert.is(await expired, 'NOT_FOUND LEASE_NOT_FOUND', 'while the lock is still held');
   await held.release();
-  assert.is(await expired, 'NOT_FOUND LEASE_NOT_FOUND');
   assert.is(await client.failure('KeepAlive', request), 'NOT_FOUND LEASE_NOT_FOUND');
   await next.return?.();
 });

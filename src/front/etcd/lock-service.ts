@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { Timer } from '../../base/clock.js';
 import { errorTable } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
@@ -214,6 +215,8 @@ class Turn<R> {
   readonly #call: Call<R>;
   readonly #name: Uint8Array;
   readonly #value: Uint8Array;
+  #ownsLease = false;
+  #renewal: Timer | null = null;
 
   constructor(context: EtcdContext, call: Call<R>, name: Uint8Array, value: Uint8Array) {
     this.#context = context;
@@ -231,7 +234,18 @@ class Turn<R> {
     }
     const granted = context.leaseId();
     const command = { op: 'grantLease', lease: granted, ttlMillis: sessionMillis } as const;
+    this.#ownsLease = true;
     execute(context, command, this.#call, () => this.#put(granted, first));
+  }
+
+  /** The client does not know this lease yet, so the server renews it during the wait. */
+  #keepAlive(lease: LeaseId): void {
+    const { clock, session } = this.#context;
+    this.#renewal = clock.after(sessionMillis / 3, () => {
+      // After an error, the next renewal is still in time.
+      session.executeRepeatable({ op: 'renewLeases', leases: [lease] }, () => {});
+      this.#keepAlive(lease);
+    });
   }
 
   #put(lease: LeaseId, first: Taken): void {
@@ -245,7 +259,9 @@ class Turn<R> {
 
   #await(place: Place & { readonly lease: LeaseId }, first: Taken): void {
     const turn = new LockTurn(this.#context, queueOf(this.#name), place);
+    if (this.#ownsLease) this.#keepAlive(place.lease);
     turn.wait((error) => {
+      this.#renewal?.cancel();
       if (error === null) first(place);
       else this.#call.fail(error.code === 'LEASE_NOT_FOUND' ? expired : etcdError(error));
     });

@@ -56,10 +56,13 @@ export class LockTurn {
     } as const;
     const look = (): void => {
       this.#read(before, ([last], revision) => {
-        if (last === undefined) return this.#check();
-        // Only the place right before is watched, so that a deletion does not wake the whole queue.
-        this.#onDeletion(last.key, revision + 1, look);
-        blocked();
+        this.#ifInQueue(() => {
+          if (last === undefined) return this.#end()?.(null);
+          // Of the others, only the place right before is watched, so that a deletion does not wake
+          // the whole queue.
+          this.#onDeletion([last.key, this.#place.key], revision + 1, look);
+          blocked();
+        });
       });
     };
     look();
@@ -88,10 +91,10 @@ export class LockTurn {
   }
 
   /** The lease may have expired during the wait. */
-  #check(): void {
+  #ifInQueue(then: () => void): void {
     const { key, createRevision } = this.#place;
     this.#read(wholeRange({ key, end: null }), ([own]) => {
-      if (own?.createRevision === createRevision) this.#end()?.(null);
+      if (own?.createRevision === createRevision) then();
       else this.fail(lost);
     });
   }
@@ -106,8 +109,8 @@ export class LockTurn {
     });
   }
 
-  /** Calls `then` once, when a key is deleted from a revision on, or may have been. */
-  #onDeletion(key: Uint8Array, revision: number, then: () => void): void {
+  /** Calls `then` once, when one of the keys is deleted from a revision on, or may have been. */
+  #onDeletion(keys: readonly Uint8Array[], revision: number, then: () => void): void {
     const seen = (): void => {
       watches.stop();
       then();
@@ -116,8 +119,10 @@ export class LockTurn {
     const watches = this.#backend.replica.watches(listener);
     this.#watches = watches;
     const credit = Number.MAX_SAFE_INTEGER;
-    const request = { key, end: null, revision, only: 'delete', previous: false, credit } as const;
-    const error = watches.watch(0, request);
-    if (error !== null) this.fail(error);
+    const request = { end: null, revision, only: 'delete', previous: false, credit } as const;
+    for (const [id, key] of keys.entries()) {
+      const error = watches.watch(id, { ...request, key });
+      if (error !== null) return this.fail(error);
+    }
   }
 }
