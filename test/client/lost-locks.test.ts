@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { errorOf, world } from './world.js';
+import { world } from './world.js';
 
 test('a lock that was over before its holder learned of it is taken again', async () => {
   const { clock, cluster } = world();
@@ -21,13 +21,27 @@ test('a lock that was over before its holder learned of it is taken again', asyn
   assert.not.ok(lock.signal.aborted);
   assert.ok(lock.remainingMillis > 1000);
   await clock.until(client.put('owner', 'me', { fence: lock }));
-  // Who does not wait is told to try again, not that it has what it lost.
+  // Who does not wait is not told that a free lock is held.
   isDeaf = true;
-  const hasty = errorOf(client.lock('report', { ttlMillis: 2000, waitMillis: 0 }));
+  const hasty = client.lock('report', { ttlMillis: 2000, waitMillis: 0 });
   await clock.pass(2500);
   isDeaf = false;
-  const error = await clock.until(hasty);
-  assert.equal([error.code, error.retry], ['LOCKED', 'same']);
+  await clock.until(client.put('owner', 'me', { fence: await clock.until(hasty) }));
+});
+
+test('a waiter that is paused when its turn comes does not get a lock that is over', async () => {
+  const { clock, cluster } = world();
+  const lock = await clock.until(cluster.client().lock('backup'));
+  const waiting = cluster.client({}, 8).lock('backup', { ttlMillis: 2000 });
+  await clock.pass(500);
+  // The pause comes while it reads the queue again. The answer arrives before any timer runs.
+  cluster.readError = () => {
+    cluster.readError = null;
+    clock.block(2500);
+    return null;
+  };
+  await clock.until(lock.release());
+  assert.ok((await clock.until(waiting)).remainingMillis > 1000);
 });
 
 test('who lost the place while it waited goes on at the end of the line', async () => {

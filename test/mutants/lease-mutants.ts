@@ -117,7 +117,7 @@ export const leaseMutants: readonly Mutant[] = [
     to: 'return',
     killer: {
       file: 'client/locks.test.ts',
-      test: 'lock: it is taken after an election in which the lease expires with its key',
+      test: 'it is taken after an election in which',
     },
     why: 'a client holds a lock whose key was deleted, beside the next holder',
   },

@@ -70,7 +70,7 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/client/calls/lock-queue.ts',
     from: 'if (lease.remainingMillis > 0) return true;',
     to: 'if (lease.remainingMillis >= 0) return true;',
-    killer: { file: 'client/lost-locks.test.ts', test: 'a lock that was over before' },
+    killer: { file: 'client/lost-locks.test.ts', test: 'a waiter that is paused when its turn' },
     why: 'a lock is given out that was lost already, and nobody is told so any more',
   },
   {
