@@ -1,7 +1,8 @@
 /**
  * Ids of leases. As in etcd, an id is any signed 64-bit number except 0, which means "no lease".
  *
- * Invariant: each id has one form, so `===` and the keys of a Map compare ids correctly.
+ * Invariants: each id has one form, so `===` and the keys of a Map compare ids correctly. All text
+ * for people has one notation, and text that could mean two ids means none (docs/adr/0109).
  */
 
 /** The id of a lease: a number within ±(2⁵³−1), else a bigint. Quorate itself chooses numbers; only
@@ -13,4 +14,42 @@ export function leaseIdOf(whole: bigint): LeaseId | undefined {
   const number = Number(whole);
   if (Number.isSafeInteger(number)) return number;
   return BigInt.asIntN(64, whole) === whole ? whole : undefined;
+}
+
+/** Text that a decimal number could be. No program writes one with a leading zero. */
+const decimal = /^-?[1-9]\d*$/;
+
+/**
+ * An id as `etcdctl` writes and reads it: 16 hexadecimal digits. If these look like a decimal
+ * number, one more zero comes first.
+ */
+export function formatLeaseId(id: LeaseId): string {
+  const sign = id < 0 ? '-' : '';
+  const digits = (id < 0 ? -id : id).toString(16).padStart(16 - sign.length, '0');
+  return `${sign}${decimal.test(digits) ? '0' : ''}${digits}`;
+}
+
+/**
+ * All ids that a text could mean; only text with exactly one may be used. It can come from
+ * `formatLeaseId` or `etcdctl` (hexadecimal), from a JSON gateway or the library (decimal), or from
+ * ZooKeeper's tools (`0x` and 64 bits without a sign).
+ */
+export function leaseIdsMeantBy(text: string): readonly LeaseId[] {
+  const readings: bigint[] = [];
+  if (/^0x[\da-f]{1,16}$/i.test(text)) readings.push(BigInt.asIntN(64, BigInt(text)));
+  const [, minus, digits] = /^(-?)([\da-f]+)$/i.exec(text) ?? [];
+  if (digits !== undefined) readings.push(BigInt(`0x${digits}`) * (minus ? -1n : 1n));
+  if (decimal.test(text)) readings.push(BigInt(text));
+  return [...new Set(readings)].flatMap((whole) => leaseIdOf(whole) ?? []);
+}
+
+/** An id as ZooKeeper writes that of a session, or a zxid. */
+export function formatZooKeeperId(id: LeaseId): string {
+  return `0x${BigInt.asUintN(64, BigInt(id)).toString(16)}`;
+}
+
+/** The error for a lease that does not exist. */
+export function leaseNotFound(id: LeaseId): { code: 'LEASE_NOT_FOUND'; message: string } {
+  const message = `lease ${formatLeaseId(id)} does not exist or has expired`;
+  return { code: 'LEASE_NOT_FOUND', message };
 }

@@ -73,7 +73,7 @@ function Member(props: { member: MemberStatus; status: ClusterStatus; mayWrite: 
   const verb = member.role === 'voter' && standby !== undefined ? 'Replace' : 'Remove';
   // While a server replaces its former self, two members have one name.
   const isShared = status.members.some((one) => one !== member && one.name === name);
-  const named = { name: isShared ? String(member.memberId) : name };
+  const named = { name: isShared || /^\d+$/.test(name) ? `id:${member.memberId}` : name };
   return (
     <tr>
       <th scope="row">{name}</th>

@@ -7,7 +7,7 @@
  * StateRowError.
  */
 
-import type { LeaseId } from '../base/lease-id.js';
+import { formatLeaseId, type LeaseId } from '../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../base/limits.js';
 import type { LogBase } from '../raft/types.js';
 import { byteText } from './commands/byte-text.js';
@@ -54,7 +54,8 @@ export class MachineImporting {
   /** Adds a lease, with its full duration. */
   lease(id: LeaseId, ttlMillis: number): void {
     const { leases } = this.#parts;
-    if (id === 0 || leases.exists(id)) throw new StateRowError(`lease ${id} cannot be`);
+    if (id === 0 || leases.exists(id))
+      throw new StateRowError(`lease ${formatLeaseId(id)} cannot be`);
     if (leases.size >= leasesMax) throw new StateRowError(`more than ${leasesMax} leases`);
     leases.grant(id, Math.min(Math.max(ttlMillis, leaseTtlMillisMin), leaseTtlMillisMax), 0);
   }

@@ -10,6 +10,7 @@
 import type { Clock, Timer } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
 import type { Log } from '../base/log.js';
+import { membersMeantBy } from '../base/member-reference.js';
 import type { Tombstone } from '../machine/snapshot/state-rows.js';
 import type { Missed } from '../membership/bootstrap/first-start.js';
 import type { PlanReport } from '../membership/planner/report.js';
@@ -435,15 +436,14 @@ const strange: ErrorInfo = { code: 'BAD_REQUEST', message: 'the leader sent an u
 
 /** Finds the member that an operator means, by its name or its id. */
 function findMember({ members }: Configuration, named: string): MemberId | ErrorInfo {
-  const byName = members.filter(({ name }) => name === named);
-  if (byName.length === 1 && byName[0] !== undefined) return byName[0].id;
-  if (byName.length > 1) {
-    const ids = byName.map(({ id }) => id).join(' and ');
+  const found = membersMeantBy(named, members);
+  if ('code' in found) return found;
+  if (found.length > 1) {
+    const ids = found.map(({ id }) => id).join(' and ');
     const message = `members ${ids} are all named "${named}": use the id instead`;
     return { code: 'BAD_REQUEST', message };
   }
-  const byId = members.find(({ id }) => String(id) === named);
-  if (byId !== undefined) return byId.id;
+  if (found[0] !== undefined) return found[0].id;
   const names = members.map(({ name }) => name).join(', ');
   return { code: 'NOT_FOUND', message: `no member is named "${named}"; there are ${names}` };
 }

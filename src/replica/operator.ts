@@ -8,6 +8,7 @@
  */
 
 import type { ErrorInfo } from '../base/errors.js';
+import { membersMeantBy } from '../base/member-reference.js';
 import type { Reply } from '../machine/commands/commands.js';
 import { noMember } from '../raft/types.js';
 import type {
@@ -58,12 +59,19 @@ export class Operator {
       case 'setPolicy':
         return this.#setPolicy(member, request.text, policyAttemptsMax, answer);
       case 'why':
-        return this.#askLeader(request, () => this.#whyHere(request.name), answer);
+        return this.#why(request, answer);
       case 'plan':
         return this.#askLeader(request, () => this.#noPlan(), answer);
       default:
         return control.administer(request, answer);
     }
+  }
+
+  #why(request: Extract<OperatorRequest, { type: 'why' }>, answer: Answer): void {
+    const members = this.#deps.status().members.map(({ name, memberId: id }) => ({ name, id }));
+    const found = membersMeantBy(request.name, members);
+    if ('code' in found) answer({ ok: false, error: found });
+    else this.#askLeader(request, () => this.#whyHere(request.name, found[0]?.id), answer);
   }
 
   /** Asks the leader; without one, answers from this server's view. It waits for an election, but
@@ -112,10 +120,9 @@ export class Operator {
   }
 
   /** Without a leader there is no plan, but this server can report its contact with the member. */
-  #whyHere(name: string): Outcome<OperatorReply> {
+  #whyHere(name: string, id: number | undefined): Outcome<OperatorReply> {
     const status = this.#deps.status();
-    const found = status.members.filter((member) => member.name === name);
-    const member = found[0] ?? status.members.find(({ memberId }) => String(memberId) === name);
+    const member = status.members.find(({ memberId }) => memberId === id);
     const { name: self } = status.self;
     const waits = `there is no leader: ${self} waits for ${waitOf(status)}`;
     if (member === undefined) {

@@ -39,7 +39,9 @@ test('delete takes a range, a revision that the key must have, and tells what we
     from: 'd',
     count: 1,
     revision: 10,
-    previous: [{ key: 'd', value: 'd1', createRevision: 5, modRevision: 5, version: 1, lease: 0 }],
+    previous: [
+      { key: 'd', value: 'd1', createRevision: 5, modRevision: 5, version: 1, lease: null },
+    ],
   });
 });
 

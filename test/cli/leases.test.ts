@@ -17,31 +17,44 @@ test('a lease is granted, renewed, looked at, listed and revoked', async () => {
   const say = run.bind(stage);
   assert.equal(await say((c) => commands.listLeases(c, 'linearizable')), ['no leases']);
   assert.equal(await say((c) => commands.grantLease(c, { ttl: 90_000, id: 7 })), [
-    'lease 7 granted for 90 s',
+    'lease 0000000000000007 granted for 90 s',
   ]);
   const taken = await say((c) => commands.grantLease(c, { ttl: 90_000, id: 7 }));
-  assert.match(taken[0] ?? '', /^error: lease 7 already exists/);
+  assert.match(taken[0] ?? '', /^error: lease 0000000000000007 already exists/);
   assert.equal(await say((c) => commands.grantLease(c, { ttl: 1500, id: 9 }), true), [
-    '{"lease":9,"ttlMillis":1500}',
+    '{"lease":"0000000000000009","ttlMillis":1500}',
   ]);
-  assert.equal(await say((c) => commands.keepAlive(c, 7, true)), ['lease 7 renewed for 90 s']);
-  assert.equal(await say((c) => commands.listLeases(c, 'stale')), ['7', '9']);
+  assert.equal(await say((c) => commands.keepAlive(c, 7, true)), [
+    'lease 0000000000000007 renewed for 90 s',
+  ]);
+  assert.equal(await say((c) => commands.listLeases(c, 'stale')), [
+    '0000000000000007',
+    '0000000000000009',
+  ]);
   const [name, supervisor, keys] = await say((c) => commands.showLease(c, 7, 'linearizable'));
-  assert.equal([name, keys], ['lease    7', 'keys     none']);
+  assert.equal([name, keys], ['lease    0000000000000007', 'keys     none']);
   assert.match(supervisor ?? '', /^expires {2}in (90|89\.\d) s \(TTL 90 s\)$/);
   const row = JSON.parse((await say((c) => commands.showLease(c, 7, 'stale'), true))[0] ?? '');
   assert.equal(Object.keys(row), ['lease', 'ttlMillis', 'remainingMillis', 'keys', 'more']);
-  assert.equal(await say((c) => commands.revokeLease(c, 7)), ['lease 7 revoked, 0 keys deleted']);
+  assert.equal(await say((c) => commands.revokeLease(c, 7)), [
+    'lease 0000000000000007 revoked, 0 keys deleted',
+  ]);
   assert.match(
     (await say((c) => commands.revokeLease(c, 7)))[0] ?? '',
-    /^error: lease 7 does not exist/,
+    /^error: lease 0000000000000007 does not exist/,
   );
   assert.match((await say((c) => commands.showLease(c, 7, 'linearizable')))[0] ?? '', /^error: /);
 });
 
 test('the ids of etcd are read, listed in order, and exact in JSON', async () => {
   const stage = new CommandStage();
-  const ids = ['-9223372036854775808', '-5', '7', '4611686018427387904', '4611686018427387905'];
+  const ids = [
+    '-08000000000000000',
+    '-000000000000005',
+    '0000000000000007',
+    '04000000000000000',
+    '04000000000000001',
+  ];
   for (const id of ids) {
     await stage.client.copyLease(readLeaseId(id), 90_000);
   }
@@ -53,11 +66,11 @@ test('the ids of etcd are read, listed in order, and exact in JSON', async () =>
   await stage.client.put('a', '', { lease: 2n ** 62n + 1n });
   assert.is((await stage.client.get('a'))?.lease, 2n ** 62n + 1n);
   assert.equal(await stage.run((c) => commands.keepAlive(c, 7n, true)), [
-    'lease 7 renewed for 90 s',
+    'lease 0000000000000007 renewed for 90 s',
   ]);
   const [revoked] = await stage.run((c) => commands.revokeLease(c, 2n ** 62n + 1n), true);
-  assert.is(revoked, '{"lease":"4611686018427387905","keys":1,"revision":3}');
-  for (const wrong of ['0', '9223372036854775808', '1e3']) assert.throws(() => readLeaseId(wrong));
+  assert.is(revoked, '{"lease":"04000000000000001","keys":1,"revision":3}');
+  for (const wrong of ['0', '9223372036854775808', '1.5']) assert.throws(() => readLeaseId(wrong));
 });
 
 test('a lease is left alone for a third of its life, but no longer than timers can', () => {
@@ -71,7 +84,7 @@ test('a lease is kept alive until it is gone', async () => {
   await stage.client.grantLease({ id: 7, ttlMillis: 1000 });
   setTimeout(() => void stage.client.revokeLease(7), 1400);
   const lines = await stage.run((context) => commands.keepAlive(context, 7, false));
-  assert.is(lines.at(-1), 'error: lease 7 does not exist or has expired');
+  assert.is(lines.at(-1), 'error: lease 0000000000000007 does not exist or has expired');
   assert.ok(lines.length >= 4, 'it would have ended after a second');
 });
 

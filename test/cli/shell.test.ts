@@ -40,8 +40,8 @@ test('every command is a line, with quorate before it or without', async () => {
     ['delete nothing', /^error: there is no key "nothing"/],
     ['put job/ mail --sequential', /^job\/0000000000000004$/],
     [`txn '{"do": [{"put": "a", "value": "1"}]}'`, /^\{"succeeded":true,"revision":5,/],
-    ['lease grant --id 7 --ttl 90s', /^lease 7 granted for 90 s$/],
-    ['lease ls', /^7$/],
+    ['lease grant --id 7 --ttl 90s', /^lease 0000000000000007 granted for 90 s$/],
+    ['lease ls', /^0000000000000007$/],
     ['compact 5', /^revision 5 is now the oldest that can be read$/],
     [
       'get colour --revision 2',

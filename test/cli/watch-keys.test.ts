@@ -46,7 +46,7 @@ test('as JSON it is a line for each revision', async () => {
     { revision: 4, previous: true },
     true,
   );
-  const numbers = { createRevision: 2, modRevision: 3, version: 2, lease: 0 };
+  const numbers = { createRevision: 2, modRevision: 3, version: 2, lease: null };
   assert.equal(JSON.parse(lines[0] ?? ''), {
     revision: 4,
     events: [
@@ -57,7 +57,7 @@ test('as JSON it is a line for each revision', async () => {
         createRevision: 0,
         modRevision: 4,
         version: 0,
-        lease: 0,
+        lease: null,
         previous: { key: 'colour', value: 'blue', ...numbers },
       },
     ],

@@ -47,6 +47,7 @@ test('znodes are written, read, listed and deleted', () =>
       ['zk get /app/db/host', 'eleven'],
       ['zk get /app/bytes --json', /^{"path":"\/app\/bytes","dataBase64":"\/wA=","czxid":\d+,/],
       ['zk get /app --stat', /\|version +0\|cversion +2\|.*\|numChildren +2\|/],
+      ['zk get /app --stat', /^czxid +0x[\da-f]+\|.*\|ephemeralOwner +0x0\|/],
       ['zk get /app/', /Expected a path/],
       ['zk ls', 'app|zookeeper'],
       ['zk ls -r /app', '/app/bytes|/app/db|/app/db/host'],

@@ -124,7 +124,7 @@ test("the queues of locks and elections are found, also those of etcd's clients"
   );
   assert.equal(
     rows[1]?.places.map(({ lease }) => lease),
-    ['b', 'a'],
+    ['000000000000000b', '000000000000000a'],
   );
 });
 

@@ -4,7 +4,7 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
+import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
 import { splitTargets } from '../../client/default-targets.js';
 import type { Fence } from '../../client/types/calls.js';
 import type { GetOptions } from '../../client/types/key-shapes.js';
@@ -64,11 +64,22 @@ export function readCount(text: string): number {
   return value;
 }
 
-/** The id of a lease. */
+/** The id of a lease. Text that could mean two leases is rejected. */
 export function readLeaseId(text: string): LeaseId {
-  const id = /^-?\d+$/.test(text) ? leaseIdOf(BigInt(text)) : undefined;
-  if (id) return id;
-  throw new InvalidArgumentError('Expected the id of a lease, as quorate lease ls shows it.');
+  const [id, ifDecimal] = leaseIdsMeantBy(text);
+  if (!id) {
+    throw new InvalidArgumentError('Expected the id of a lease, as quorate lease ls shows it.');
+  }
+  if (ifDecimal === undefined) return id;
+  throw new InvalidArgumentError(
+    `It could mean two leases: write ${formatLeaseId(id)} if it is hexadecimal, or ` +
+      `${formatLeaseId(ifDecimal)} if it is decimal, as in a gateway's JSON.`,
+  );
+}
+
+/** A fencing token. It may be a czxid, which ZooKeeper's tools write with `0x`. */
+export function readFence(text: string): number {
+  return readCount(/^0x[\da-f]+$/i.test(text) ? String(BigInt(text)) : text);
 }
 
 /** A whole number, which may be negative. */

@@ -92,7 +92,7 @@ export function addCluster(program: Command): void {
     });
   program
     .command('transfer-leader')
-    .argument('[name]', 'name of a voter (default: the one with the most recent log)', readName)
+    .argument('[name]', 'name or member id (default: the voter with the most recent log)', readName)
     .description('make another voter the leader')
     .addHelpText('after', examples('transfer-leader server2', 'transfer-leader'))
     .action((name: string | undefined, _options: unknown, command: Command) =>

@@ -4,6 +4,7 @@
  * membership policy.
  */
 
+import { memberReference } from '../../base/member-reference.js';
 import type { Client } from '../../client/client.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
@@ -79,7 +80,7 @@ async function askedServer({ client, timeoutMillis }: CommandContext): Promise<{
     );
   }
   if (self.memberId === null) throw new CommandError(`${self.name} has not joined a cluster yet`);
-  return { name: self.name, id: String(self.memberId) };
+  return { name: self.name, id: memberReference(self.memberId) };
 }
 
 /** Shows the policy; as JSON, one object. */

@@ -2,7 +2,7 @@
  * `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
+import { formatLeaseId, type LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
 import type {
   GetOptions,
@@ -18,6 +18,7 @@ import {
   type FreshnessFlags,
   heldFence,
   type IdempotencyFlags,
+  readLeaseId,
 } from '../base/arguments.js';
 import {
   type CommandContext,
@@ -339,7 +340,7 @@ function pairJson(pair: KeyValue): Record<string, unknown> {
     createRevision,
     modRevision,
     version,
-    lease,
+    lease: lease === 0 ? null : formatLeaseId(lease),
   };
 }
 
@@ -354,10 +355,29 @@ export async function givenTransaction(
   const text = argument ?? textOf(await fileBytes('-', options, bytesMax));
   if (text === null) throw new UsageError('the transaction is not UTF-8');
   try {
-    return JSON.parse(text, (_, value: unknown) => checked(value)) as Transaction;
+    const revive = (name: string, value: unknown) =>
+      name === 'lease' ? leaseIn(value) : checked(value);
+    return JSON.parse(text, revive) as Transaction;
   } catch (error) {
     if (error instanceof UsageError) throw error;
     throw new UsageError(`the transaction is not JSON: ${(error as Error).message}`);
+  }
+}
+
+/** The `lease` of a put or a condition, written as `--json` writes it. @throws UsageError */
+function leaseIn(value: unknown): unknown {
+  if (value === null || value === 0) return 0;
+  if (value === 'keep') return value;
+  if (typeof value === 'object') {
+    return Object.fromEntries(Object.entries(value).map(([how, id]) => [how, leaseIn(id)]));
+  }
+  if (typeof value === 'number' && !Number.isSafeInteger(value)) {
+    throw new UsageError('JSON rounds large numbers: write the id of a lease as a string');
+  }
+  try {
+    return readLeaseId(String(value));
+  } catch (error) {
+    throw new UsageError(`lease ${JSON.stringify(value)}: ${(error as Error).message}`);
   }
 }
 

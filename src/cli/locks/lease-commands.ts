@@ -3,7 +3,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { LeaseId } from '../../base/lease-id.js';
+import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import type { Consistency } from '../base/arguments.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
@@ -19,12 +19,14 @@ const keepaliveMillisMax = 24 * 60 * 60 * 1000;
 /** Grants a lease. */
 export async function grantLease(
   { client, json, timeoutMillis }: CommandContext,
-  { ttl, id }: { readonly ttl: number; readonly id?: number },
+  { ttl, id }: { readonly ttl: number; readonly id?: LeaseId },
 ): Promise<void> {
-  const number = id === undefined ? {} : { id };
+  // The library rejects an id that is too large for a number.
+  const number = id === undefined ? {} : { id: Number(id) };
   const granted = await client.grantLease({ ttlMillis: ttl, ...number, timeoutMillis });
-  if (json) printJson({ lease: granted.id, ttlMillis: granted.ttlMillis });
-  else print(`lease ${granted.id} granted for ${seconds(granted.ttlMillis)}`);
+  const lease = formatLeaseId(granted.id);
+  if (json) printJson({ lease, ttlMillis: granted.ttlMillis });
+  else print(`lease ${lease} granted for ${seconds(granted.ttlMillis)}`);
 }
 
 /** Renews a lease once, or until it has expired. */
@@ -35,9 +37,9 @@ export async function keepAlive(
 ): Promise<void> {
   for (let timeout = timeoutMillis; ; timeout = timeoutMillisEach) {
     const [ttlMillis = 0] = await client.renewLeases([lease], { timeoutMillis: timeout });
-    if (ttlMillis === 0) throw new CommandError(`lease ${lease} does not exist or has expired`);
-    if (json) printJson({ lease, ttlMillis });
-    else print(`lease ${lease} renewed for ${seconds(ttlMillis)}`);
+    if (ttlMillis === 0) throw new CommandError(leaseNotFound(lease).message);
+    if (json) printJson({ lease: formatLeaseId(lease), ttlMillis });
+    else print(`lease ${formatLeaseId(lease)} renewed for ${seconds(ttlMillis)}`);
     if (isOnce) return;
     await taken();
     await pause(keepalivePauseMillis(ttlMillis), undefined, interrupt);
@@ -55,8 +57,9 @@ export async function revokeLease(
   lease: LeaseId,
 ): Promise<void> {
   const { keys, revision } = await client.revokeLease(lease, { timeoutMillis });
-  if (json) printJson({ lease, keys, revision });
-  else print(`lease ${lease} revoked, ${keys} ${keys === 1 ? 'key' : 'keys'} deleted`);
+  if (json) printJson({ lease: formatLeaseId(lease), keys, revision });
+  else
+    print(`lease ${formatLeaseId(lease)} revoked, ${keys} ${keys === 1 ? 'key' : 'keys'} deleted`);
 }
 
 /** Lists leases, page by page. */
@@ -67,8 +70,9 @@ export async function listLeases(
   let after: LeaseId = 0;
   for (let timeout = timeoutMillis; ; timeout = timeoutMillisEach) {
     const page = await client.leases({ after, consistency, timeoutMillis: timeout });
-    if (json) for (const lease of page.leases) printJson({ lease });
-    else if (page.leases.length > 0) print(page.leases.join('\n'));
+    const leases = page.leases.map(formatLeaseId);
+    if (json) for (const lease of leases) printJson({ lease });
+    else if (leases.length > 0) print(leases.join('\n'));
     else if (after === 0) print('no leases');
     await taken();
     if (!page.more) return;
@@ -86,7 +90,7 @@ export async function showLease(
   const { ttlMillis, remainingMillis, keys, more } = status;
   if (json) {
     printJson({
-      lease,
+      lease: formatLeaseId(lease),
       ttlMillis,
       remainingMillis,
       keys: keys.map((key) => jsonBytes('key', key)),
@@ -94,7 +98,7 @@ export async function showLease(
     });
     return;
   }
-  print(`lease    ${lease}`);
+  print(`lease    ${formatLeaseId(lease)}`);
   print(`expires  in ${seconds(remainingMillis)} (TTL ${seconds(ttlMillis)})`);
   const shown = keys.map((key) => `"${shownKey(key)}"`);
   print(`keys     ${keys.length === 0 ? 'none' : shown.join(' ')}${more ? ' and more' : ''}`);

@@ -3,6 +3,7 @@
  * Ctrl-C, or print the leader. Whatever ends them, they first release what they hold.
  */
 
+import { formatLeaseId } from '../../base/lease-id.js';
 import type { Leadership, Lock } from '../../client/calls/lock-calls.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
 import { fenceEnvironment } from '../base/arguments.js';
@@ -94,7 +95,7 @@ async function hold(
 function leaderJson(name: string, leader: Leader | null): Record<string, unknown> {
   if (leader === null) return { name, token: null };
   const { key, token, value, lease } = leader;
-  return { name, token, ...jsonBytes('value', value), key, lease };
+  return { name, token, ...jsonBytes('value', value), key, lease: formatLeaseId(lease) };
 }
 
 /** Handles the signals that ask this process to end, instead of the usual listeners. */

@@ -105,7 +105,8 @@ function ownName(): string {
 
 type LeaseCommands = typeof import('./lease-commands.js');
 
-const idText = 'id of the lease';
+const idText = 'id of the lease, in 16 hexadecimal digits';
+const idExample = '000000000000002a';
 
 /** Runs a command of lease-commands.ts. */
 async function onLease(
@@ -128,9 +129,9 @@ export function addLease(program: Command): void {
         .argParser(readAge)
         .default(60_000, '60s'),
     )
-    .option('--id <n>', 'id of the lease (default: any free one)', readCount)
-    .addHelpText('after', examples('lease grant', 'lease grant --ttl 10s --id 7'))
-    .action((flags: { ttl: number; id?: number }, command: Command) =>
+    .option('--id <id>', `${idText} (default: any free one)`, readLeaseId)
+    .addHelpText('after', examples('lease grant', 'lease grant --ttl 10s'))
+    .action((flags: { ttl: number; id?: LeaseId }, command: Command) =>
       onLease(command, (commands, context) => commands.grantLease(context, flags)),
     );
   lease
@@ -138,7 +139,7 @@ export function addLease(program: Command): void {
     .argument('<id>', idText, readLeaseId)
     .description('renew a lease until Ctrl-C, or until it is revoked')
     .option('--once', 'renew it once and exit')
-    .addHelpText('after', examples('lease keep-alive 7', 'lease keep-alive 7 --once'))
+    .addHelpText('after', examples(`lease keep-alive ${idExample} --once`))
     .action((id: LeaseId, flags: { once?: true }, command: Command) =>
       onLease(command, (commands, context) => commands.keepAlive(context, id, flags.once === true)),
     );
@@ -146,7 +147,7 @@ export function addLease(program: Command): void {
     .command('revoke')
     .argument('<id>', idText, readLeaseId)
     .description('end a lease and delete its keys')
-    .addHelpText('after', examples('lease revoke 7'))
+    .addHelpText('after', examples(`lease revoke ${idExample}`))
     .action((id: LeaseId, _flags: unknown, command: Command) =>
       onLease(command, (commands, context) => commands.revokeLease(context, id)),
     );
@@ -165,7 +166,7 @@ function addLooks(lease: Command): void {
     .argument('<id>', idText, readLeaseId)
     .description('show the remaining time and the keys of a lease');
   addFreshness(info)
-    .addHelpText('after', examples('lease info 7', 'lease info 7 --json'))
+    .addHelpText('after', examples(`lease info ${idExample}`))
     .action((id: LeaseId, flags: FreshnessFlags, command: Command) => {
       const consistency = consistencyOf(flags);
       return onLease(command, (commands, context) => commands.showLease(context, id, consistency));

@@ -16,6 +16,7 @@ import {
   type IdempotencyFlags,
   readAge,
   readCount,
+  readFence,
   readName,
   readSince,
   readWhole,
@@ -63,7 +64,7 @@ function addAppend(program: Command, stream: string): void {
         .argParser(readWhole)
         .conflicts('expectSeq'),
     )
-    .option('--fence <n>', 'only if the stream has seen no greater fencing token', readCount)
+    .option('--fence <n>', 'only if the stream has seen no greater fencing token', readFence)
     .option('--znode <path>', 'only if this znode exists, and --fence is its czxid', readName)
     .option('--view <n>', 'only if this is the newest view, and it is open', readCount);
   addDataOptions(addIdempotency(append))

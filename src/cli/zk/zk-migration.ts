@@ -2,6 +2,7 @@
  * `quorate zk import` and `export`: from ZooKeeper's data folder to a new cluster, and back.
  */
 
+import { formatZooKeeperId } from '../../base/lease-id.js';
 import type { ZooKeeperSummary } from '../../server/migration/zookeeper-files.js';
 import type { ZooKeeperFolders } from '../../server/migration/zookeeper-import.js';
 import type { RestoreWords } from '../../server/offline/restore-backup.js';
@@ -22,7 +23,7 @@ export async function importZnodes(
   const { restoreFrom } = await import('../../server/offline/restore-backup.js');
   const read = async () => {
     const { summary: from, machine } = await importZooKeeper({ ...flags, folder });
-    const origin = `ZooKeeper at zxid ${hex(from.zxid)}`;
+    const origin = `ZooKeeper at zxid ${formatZooKeeperId(from.zxid)}`;
     return { from, machine, origin, replaces: [], backup: null };
   };
   const restored = await withProgress('imported', (reported) => restoreFrom(read, flags, reported));
@@ -48,9 +49,5 @@ export async function exportZnodes(folder: string, save: Saver, isJson: boolean)
 
 function summaryText({ zxid, znodes, ephemerals, sessions }: ZooKeeperSummary): string {
   const nodes = `${counted(znodes, 'znode')} (${ephemerals} ephemeral)`;
-  return `zxid ${hex(zxid)}: ${nodes}, ${counted(sessions, 'session')}`;
-}
-
-function hex(zxid: number): string {
-  return `0x${zxid.toString(16)}`;
+  return `zxid ${formatZooKeeperId(zxid)}: ${nodes}, ${counted(sessions, 'session')}`;
 }

@@ -3,6 +3,7 @@
  * to them, and they also work with ZooKeeper itself.
  */
 
+import { formatZooKeeperId } from '../../base/lease-id.js';
 import {
   checkedTargets,
   type GlobalOptions,
@@ -101,11 +102,10 @@ export async function getZnode(
 ): Promise<void> {
   const { data, stat } = await client.get(path);
   if (flags.json)
-    return printJson({ path, ...(data ? jsonBytes('data', data) : { data }), ...stat });
+    return printJson({ path, ...(data ? jsonBytes('data', data) : { data }), ...statJson(stat) });
   if (flags.stat) {
     for (const [name, value] of Object.entries(stat)) {
-      const shown = name.endsWith('time') ? new Date(Number(value)).toISOString() : value;
-      print(`${name.padEnd(16)}${shown}`);
+      print(`${name.padEnd(16)}${statText(name, value)}`);
     }
   } else if (data === null) return;
   else if (process.stdout.isTTY || flags.shell !== undefined) print(terminalText(data));
@@ -123,7 +123,7 @@ export async function setZnode(
     (await (ifVersion === undefined ? unless('noNode', set()) : set())) ??
     (await create(client, path, data)) ??
     (await set());
-  if (json) printJson({ path, ...stat });
+  if (json) printJson({ path, ...statJson(stat) });
   else print(`version ${stat.version}`);
 }
 
@@ -179,6 +179,16 @@ export async function watchZnode(
   await client.ended.catch(({ message }: Error) => {
     throw new CommandError(`${message}; later changes are not shown, so repeat the command`);
   });
+}
+
+/** A field of a Stat, with ids as ZooKeeper's own tools write them. */
+function statText(name: string, value: number | bigint): string {
+  if (name.endsWith('time')) return new Date(Number(value)).toISOString();
+  return /zxid|Owner/.test(name) ? formatZooKeeperId(value) : String(value);
+}
+
+function statJson(stat: { readonly ephemeralOwner: number | bigint }): object {
+  return { ...stat, ephemeralOwner: formatZooKeeperId(stat.ephemeralOwner) };
 }
 
 function childOf(path: string, name: string): string {

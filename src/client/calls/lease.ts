@@ -10,6 +10,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
+import { formatLeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { LeaseGranted } from '../types/calls.js';
 
@@ -103,7 +104,8 @@ export class Lease {
 
   /** For LeaseKeeper only. */
   lose(why: string): void {
-    this.#lost.abort(new QuorateError('LEASE_NOT_FOUND', `lease ${this.id} is lost: ${why}`));
+    const message = `lease ${formatLeaseId(this.id)} is lost: ${why}`;
+    this.#lost.abort(new QuorateError('LEASE_NOT_FOUND', message));
   }
 }
 

@@ -8,6 +8,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import { toHex } from '../../base/hex.js';
+import { formatLeaseId } from '../../base/lease-id.js';
 import { TokenBucket } from '../../base/token-bucket.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type {
@@ -149,7 +150,7 @@ export class Audit {
   #replied(actor: Actor, operation: string, targets: readonly Target[], reply: Reply): void {
     const fault = reply.kind === 'authChanged' ? reply.fault : null;
     const result = reply.kind === 'refused' ? reply.error.code : (fault ?? 'ok');
-    const all = reply.kind === 'leaseGranted' ? [{ lease: String(reply.lease) }] : targets;
+    const all = reply.kind === 'leaseGranted' ? [{ lease: formatLeaseId(reply.lease) }] : targets;
     this.record(actor, operation, all, result, {
       ...(reply.kind === 'txn' && { succeeded: reply.succeeded }),
       ...('revision' in reply && { revision: reply.revision }),
@@ -167,7 +168,8 @@ function targetsOf(command: Command | Order): readonly Target[] {
 }
 
 function targetOf(access: Access): Target {
-  return 'range' in access ? rangeTarget(access.range) : { lease: String(access.lease) };
+  if ('range' in access) return rangeTarget(access.range);
+  return { lease: access.lease === 'all' ? 'all' : formatLeaseId(access.lease) };
 }
 
 /** Such as `{ key: 'a', end: 'b' }` or `{ stream: 'a' }`. */

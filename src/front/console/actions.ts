@@ -51,7 +51,7 @@ export const actions: Readonly<
 /** A name must fit into a message to the leader. */
 function nameOf(args: Args): string {
   const name = args.text('name', 64);
-  if (/^[\w.-]+$/.test(name)) return name;
+  if (/^(?:id:)?[\w.-]+$/.test(name)) return name;
   throw new QuorateError('BAD_REQUEST', 'name must be the name of a member');
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
+import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
 import type { KeyVersion } from '../../machine/keys/key-version.js';
 import { storedValue } from '../../machine/keys/value-blocks.js';
 import { type Answers, type Context, charsOf, storedOf } from './context.js';
@@ -39,20 +39,21 @@ export function leaseRow(context: Context, lease: LeaseId): LeaseRow | null {
   const hasMoreKeys = keys.length > keysListedMax;
   const { ttlMillis } = state;
   const shown = keys.slice(0, keysListedMax);
-  return { id: lease.toString(16), ttlMillis, remainingMillis, keys: shown, hasMoreKeys };
+  return { id: formatLeaseId(lease), ttlMillis, remainingMillis, keys: shown, hasMoreKeys };
 }
 
 /** By their names. */
 export const leaseQuestions: Answers<'leases' | 'locks'> = {
   leases: {
     answer: (args, context) => {
-      const from = args.text('from', 20);
-      const after = /^-?\d*$/.test(from) && from !== '-' ? leaseIdOf(BigInt(from)) : undefined;
-      if (after === undefined) throw new QuorateError('BAD_REQUEST', 'from must be a lease');
+      const [after, other] = leaseIdsMeantBy(args.text('from', 20) || '0');
+      if (after === undefined || other !== undefined) {
+        throw new QuorateError('BAD_REQUEST', 'from must be a lease');
+      }
       const { leases } = storedOf(context);
       const ids = leases.list(after, leasesListedMax + 1);
       const rows = ids.slice(0, leasesListedMax).flatMap((id) => leaseRow(context, id) ?? []);
-      const next = ids.length > leasesListedMax ? String(ids.at(-2)) : null;
+      const next = ids.length > leasesListedMax ? formatLeaseId(ids.at(-2) as LeaseId) : null;
       return { rows, next, count: leases.size };
     },
   },
@@ -122,7 +123,7 @@ function lockRow(context: Context, { keys, ...queue }: Queue): LockRow {
   const places = all.slice(0, placesMax).map((version) => ({
     key: version.key,
     value: charsOf(storedValue(version).subarray(0, 200)),
-    lease: version.lease.toString(16),
+    lease: formatLeaseId(version.lease),
     since: context.load.timeOf(version.createRevision, now),
   }));
   return { ...queue, length: all.length, places };

@@ -4,6 +4,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import { memberReference } from '../../base/member-reference.js';
 import { utf8Length } from '../../base/utf8.js';
 import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Call, type ClientPath, type Service, unary } from '../../grpc/methods.js';
@@ -160,7 +161,7 @@ function remove(context: EtcdContext, id: number | bigint, call: ListCall): void
     };
     if (removed.member === null) return answer();
     // As in etcd, any number of voters may remain, as long as a majority of them answers.
-    const name = String(removed.member.memberId);
+    const name = memberReference(removed.member.memberId);
     context.gate.operate(passOf(call), { type: 'removeMember', name, force: true }, (outcome) => {
       if (outcome.ok) answer();
       else if (outcome.error.code === 'NOT_FOUND') call.fail(etcdErrors.memberNotFound);

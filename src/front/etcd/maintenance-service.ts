@@ -3,6 +3,7 @@
  */
 
 import { etcdVersion } from '../../base/etcd-version.js';
+import { memberReference } from '../../base/member-reference.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
 import type { ValueOf, Writable } from '../../grpc/protobuf.js';
@@ -80,7 +81,7 @@ export function maintenanceService(context: EtcdContext): Service {
       const answer = orFail(call, () => call.reply({}));
       context.gate.operate(
         passOf(call),
-        { type: 'transferLeader', to: String(target.memberId) },
+        { type: 'transferLeader', to: memberReference(target.memberId) },
         answer,
       );
     }),

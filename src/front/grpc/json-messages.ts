@@ -132,11 +132,8 @@ function valueFromJson(
     case 'enum': {
       const known = valueNames.indexOf(json as string);
       if (known >= 0) return known;
-      if (typeof json === 'object' || !/^-?\d{1,20}$/.test(String(json))) break;
-      const number = Number(json);
-      if (kind !== 'id' || Number.isSafeInteger(number)) return number;
-      // As in gRPC, only the lowest 64 bits count.
-      return leaseIdOf(BigInt.asIntN(64, BigInt(json as string)));
+      if (typeof json === 'object') break;
+      return wholeFromJson(String(json), name, kind === 'id');
     }
     case 'bool':
       if (typeof json === 'boolean') return json;
@@ -154,6 +151,19 @@ function valueFromJson(
       return fromJson((type as () => MessageType)(), json, style);
   }
   throw new ProtobufError(`invalid value for ${name}`);
+}
+
+/** A decimal number of 64 bits. A leading zero is rejected, as by etcd: the text may be an id that
+ * was copied from a command, and is hexadecimal. */
+function wholeFromJson(text: string, name: string, isId: boolean): unknown {
+  if (/^-?(?:0|[1-9]\d{0,19})$/.test(text)) {
+    const number = Number(text);
+    if (!isId || Number.isSafeInteger(number)) return number;
+    // The ids of members have no sign. As in gRPC, they have the same 64 bits as signed ones.
+    const whole = BigInt(text);
+    if (whole >= -(2n ** 63n) && whole < 2n ** 64n) return leaseIdOf(BigInt.asIntN(64, whole));
+  }
+  throw new ProtobufError(`invalid value for ${name}: write a decimal number of 64 bits`);
 }
 
 /** Padding is optional. One character alone encodes no byte. */

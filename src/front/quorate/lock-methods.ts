@@ -5,6 +5,7 @@
 
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { leaseNotFound } from '../../base/lease-id.js';
 import { leaseTtlMillisDefault, lockNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/utf8.js';
@@ -45,8 +46,7 @@ export function lockMethods(backend: Backend): Service {
     KeepAlive: unary(messages.LeaseRequest, messages.LeaseResponse, ({ lease }, call) => {
       const answer = orFail(call, (reply: Reply) => {
         const [ttlMillis = 0] = replyOf(reply, 'leasesRenewed').ttls;
-        const message = `lease ${lease} does not exist or has expired`;
-        if (ttlMillis === 0) call.fail(grpcError({ code: 'LEASE_NOT_FOUND', message }));
+        if (ttlMillis === 0) call.fail(grpcError(leaseNotFound(lease)));
         else call.reply({ lease, ttl_millis: ttlMillis });
       });
       session.executeRepeatable({ op: 'renewLeases', leases: [lease] }, answer);

@@ -4,7 +4,7 @@
  * Administrator's Guide, "ZooKeeper Commands".
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
+import { formatZooKeeperId as idOf } from '../../base/lease-id.js';
 import { action, type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { Connection, Traffic } from './connection.js';
@@ -309,8 +309,4 @@ function indented(lines: Iterable<string>): string {
 function inSnakeCase(all: Figures): Figures {
   const snake = (name: string): string => name.replace(/[A-Z]/g, '_$&').toLowerCase();
   return Object.fromEntries(Object.entries(all).map(([name, value]) => [snake(name), value]));
-}
-
-function idOf(id: LeaseId): string {
-  return `0x${BigInt.asUintN(64, BigInt(id)).toString(16)}`;
 }

@@ -9,7 +9,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
+import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
@@ -190,7 +190,7 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
   #consumeFault(command: Consume): ErrorInfo | null {
     const { stream, group, lease, createAt, acknowledged, retries } = command;
     if (!this.#parts.leases.exists(lease)) {
-      return { code: 'LEASE_NOT_FOUND', message: `lease ${lease} does not exist or has expired` };
+      return leaseNotFound(lease);
     }
     if (retries.some(({ delayMillis }) => delayMillis > leaseTtlMillisMax)) {
       return { code: 'TOO_LARGE', message: `a delay is at most ${leaseTtlMillisMax} ms` };

@@ -7,7 +7,7 @@
 
 import { assert, unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
+import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { counterMax, keyAnswerBytesMax, leasesMax, revisionSkippedMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
 import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
@@ -295,7 +295,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
 
   #leaseFault({ lease }: PutOp): ErrorInfo | null {
     if (lease !== null && lease !== 0 && !this.#parts.leases.exists(lease)) {
-      return { code: 'LEASE_NOT_FOUND', message: `lease ${lease} does not exist or has expired` };
+      return leaseNotFound(lease);
     }
     return null;
   }

@@ -10,7 +10,7 @@
 
 import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
-import type { LeaseId } from '../../base/lease-id.js';
+import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { ByteText } from '../commands/byte-text.js';
@@ -316,7 +316,9 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
         `the duration of a lease is at most ${leaseTtlMillisMax} ms`,
       );
     }
-    if (this.exists(id)) return refused(meta, 'CONFLICT', `lease ${id} already exists`);
+    if (this.exists(id)) {
+      return refused(meta, 'CONFLICT', `lease ${formatLeaseId(id)} already exists`);
+    }
     if (this.size >= leasesMax) {
       return refused(
         meta,
@@ -332,7 +334,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   #doRevoke(meta: ApplyMeta, { lease }: RevokeLease): Reply {
     const keys = this.revoke(lease);
     if (keys === null) {
-      return refused(meta, 'LEASE_NOT_FOUND', `lease ${lease} does not exist or has expired`);
+      return refused(meta, 'LEASE_NOT_FOUND', leaseNotFound(lease).message);
     }
     const { index, term } = meta;
     return { kind: 'leaseRevoked', keys, revision: this.#parts.store.revision, index, term };

@@ -10,6 +10,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
+import { membersMeantBy } from '../../base/member-reference.js';
 import { explainPlan } from '../../membership/planner/explain.js';
 import { type LeaveRequest, planLeave } from '../../membership/planner/leaving.js';
 import { isReady } from '../../membership/planner/member-health.js';
@@ -158,11 +159,9 @@ export class MembershipRunner {
   /** What a member or a joining server waits for. @param named a name or a member id. */
   why(named: string): WhyReport {
     const input = this.#input(this.#deps.core.status());
-    const { members } = input.configuration;
     // If two have this name, the newer one is meant: it is the one that is still needed.
-    const member =
-      members.findLast(({ name }) => name === named) ??
-      members.find(({ id }) => String(id) === named);
+    const found = membersMeantBy(named, input.configuration.members);
+    const member = 'code' in found ? undefined : found.at(-1);
     if (member !== undefined) {
       const removal = this.#current?.cause?.kind === 'removal' ? this.#current.cause : null;
       const isLeaving =

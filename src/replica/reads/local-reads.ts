@@ -7,6 +7,7 @@
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
 import type { StreamState } from '../../machine/commands/commands.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
@@ -164,8 +165,7 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
     this.#behindBarrier(consistency, answer, ({ leaseManager }) => {
       const value = leaseManager.status(lease, withKeys);
       if (value !== null) return answer({ ok: true, value });
-      const message = `lease ${lease} does not exist or has expired`;
-      answer({ ok: false, error: { code: 'LEASE_NOT_FOUND', message } });
+      answer({ ok: false, error: leaseNotFound(lease) });
     });
   }
 
