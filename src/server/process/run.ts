@@ -4,7 +4,6 @@
  * as requested, 1 could not start or continue, 2 wrong usage.
  */
 
-import { execFile } from 'node:child_process';
 import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
@@ -14,6 +13,7 @@ import { wantsTraces } from '../traces/trace-settings.js';
 import { keepHeapSpace } from './heap-growth.js';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
 import { type Reloadable, Reloader } from './reload.js';
+import { notifySystemd } from './systemd.js';
 
 /** Time for a clean stop after the first signal, milliseconds. */
 const stopMillisMax = 3000;
@@ -69,7 +69,7 @@ export async function runServer(
   stop = stopper(server, log);
   // Must be last: a process that waits for this line may send a signal at once.
   announce(server, config, log);
-  tellSystemd(log);
+  void notifySystemd(log);
   await server.ended;
   // The exporter of traces may still wait for a collector that does not answer.
   return isTerminalGone() || wantsTraces() ? quit(log, 0) : 0;
@@ -109,15 +109,6 @@ function endWithParent(log: ProcessLog): void {
   if (process.send === undefined) return;
   if (!process.connected) quit(log, 1);
   process.once('disconnect', () => quit(log, 1));
-}
-
-/** Notifies systemd that the service has started, for `Type=notify`. Node cannot write to its
- * socket. */
-function tellSystemd(log: Log): void {
-  if (process.env['NOTIFY_SOCKET'] === undefined) return;
-  execFile('systemd-notify', ['--ready'], (error) => {
-    if (error !== null) log.warn({ reason: error.message }, 'systemd was not notified');
-  });
 }
 
 /** Handles a signal during the start, which may take long: a damaged member waits for a leader. No

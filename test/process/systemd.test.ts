@@ -1,0 +1,68 @@
+/**
+ * The notification of systemd, received as systemd receives it: with the process id of its sender.
+ */
+
+import { spawnSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import * as path from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Running } from './running.js';
+import { Servers } from './servers.js';
+
+const receiver = String.raw`
+import re, socket, struct, sys
+own = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+own.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+own.bind(re.sub('^@', '\0', sys.argv[1]))
+print('bound')
+text, extra, _, _ = own.recvmsg(4096, socket.CMSG_SPACE(12))
+print(text.decode(), 'from', struct.unpack('iII', extra[0][2])[0], 'received')`;
+
+/** The files of the interpreters; empty if one is missing. */
+const programs = {
+  perl: spawnSync('perl', ['-e', 'print $^X']).stdout?.toString() ?? '',
+  python3:
+    spawnSync('python3', ['-c', 'import sys; print(sys.executable, end="")']).stdout?.toString() ??
+    '',
+};
+const canRun = process.platform === 'linux' && programs.perl !== '' && programs.python3 !== '';
+
+for (const [name, file] of Object.entries(programs)) {
+  for (const kind of ['abstract', 'file']) {
+    (canRun ? test : test.skip)(`the main process sends READY=1: ${name}, ${kind}`, async () => {
+      const servers = new Servers();
+      const address = `${kind === 'abstract' ? '@' : ''}${path.join(servers.folder, 'notify')}`;
+      const systemd = new Running([programs.python3, '-uc', receiver, address], '.', process.env);
+      try {
+        fs.symlinkSync(file, path.join(servers.folder, name));
+        await systemd.says('bound');
+        const environment = { PATH: servers.folder, NOTIFY_SOCKET: address };
+        const server = await servers.add('server1', { environment });
+        await systemd.says('received');
+        assert.match(systemd.out, `READY=1 from ${server.pid} received`);
+      } finally {
+        systemd.end('SIGKILL');
+        await servers.stopAll();
+      }
+    });
+  }
+}
+
+test('without an interpreter, systemd-notify is called, with a warning', async () => {
+  const servers = new Servers();
+  const command = path.join(servers.folder, 'systemd-notify');
+  fs.writeFileSync(command, '#!/bin/sh\necho "$@" > "$NOTIFY_SOCKET"\n', { mode: 0o755 });
+  try {
+    const environment = { PATH: servers.folder, NOTIFY_SOCKET: path.join(servers.folder, 'told') };
+    const server = await servers.add('server1', { environment });
+    await server.says(
+      'systemd may ignore READY=1: install perl or python3, or set NotifyAccess=all',
+    );
+    assert.is(fs.readFileSync(environment.NOTIFY_SOCKET, 'utf8'), '--ready\n');
+  } finally {
+    await servers.stopAll();
+  }
+});
+
+test.run();
