@@ -100,5 +100,6 @@ export async function callZooKeeper(client: ZkClient, request: Request): Promise
   if (error === -4) throw new Error(`${request.op}: the connection is lost`);
   // These have no error. They only send no event for the change that the client has missed.
   if (request.op.startsWith('setWatches')) return client.events.splice(0).length > 0;
-  return ![{ error }, ...parts].some((part) => part.error === -102);
+  // NoAuth and ReconfigDisabled.
+  return ![{ error }, ...parts].some((part) => part.error === -102 || part.error === -123);
 }

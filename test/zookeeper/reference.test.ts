@@ -282,9 +282,13 @@ async function compareEndings(pair: Pair): Promise<void> {
       });
       seen.push((await client.call(request)).error, await closed);
     }
+    seen.push((await clients[0]?.call({ op: 'reconfig' }))?.error);
     const names = async (word: string) => (await askWord(address, word)).match(/^[A-Z][^:\n]*/gm);
     for (const word of ['ruok', 'crst', 'srst']) seen.push(await askWord(address, word));
     const isReset = /^Sent: \d$/m.test(await askWord(address, 'srvr'));
+    // The connection that asks is listed, and counted.
+    const asker = /^ \/127\.0\.0\.1:\d+(\[0\].*recved=1.*)$/m;
+    for (const word of ['cons', 'stat']) seen.push(asker.exec(await askWord(address, word))?.[1]);
     return [...seen, isReset, await names('srvr'), await names('stat')];
   });
   const [ours, theirs] = await Promise.all(endings);

@@ -154,6 +154,12 @@ async function checkConnections(server: string): Promise<void> {
   const address = '/127\\.0\\.0\\.1:\\d+';
   const line = new RegExp(`^ ${address}\\[1\\]\\(${fields.join(',')}\\)$`, 'm');
   assert.match(await askWord(server, 'cons'), line);
+  const asker = new RegExp(`^ ${address}\\[0\\]\\(queued=0,recved=1,sent=0\\)$`, 'm');
+  assert.match(await askWord(server, 'cons'), asker);
+  const stat = await askWord(server, 'stat');
+  assert.match(stat, asker);
+  assert.match(stat, `\nConnections: ${stat.match(/^ \//gm)?.length}\n`);
+  assert.is((await client.call({ op: 'reconfig' })).error, -123);
   assert.match(
     await askWord(server, 'dump'),
     new RegExp(`^\tip: ${address} sessionId: ${id}$`, 'm'),

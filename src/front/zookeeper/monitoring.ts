@@ -11,6 +11,7 @@ import type { Connection, Traffic } from './connection.js';
 import type { Connections } from './connections.js';
 import { configText, modeOf } from './members.js';
 import { opCode } from './requests.js';
+import type { ZooKeeperClient } from './zookeeper-ports.js';
 
 /** The version of ZooKeeper whose behaviour we follow. Clients choose features by it. */
 const zooKeeperVersion = '3.8.4';
@@ -51,6 +52,8 @@ type Figures = Readonly<Record<string, string | number>>;
 export interface Monitored {
   readonly connections: Connections;
   readonly status: ClusterStatus;
+  /** The address that has sent a four-letter word. ZooKeeper counts it as a connection. */
+  readonly asker?: string;
 }
 
 /** What monitoring asks of the front end. */
@@ -65,9 +68,10 @@ const reports: Readonly<Record<string, (server: Monitored) => string>> = {
   srvr: (server) => `Zookeeper version: ${versionOf(server)}\n${summary(server)}`,
   stat: (server) => {
     const clients = listOf(server, (connection) => ` ${briefly(connection)})\n`);
-    return `Zookeeper version: ${versionOf(server)}\nClients:\n${clients}\n${summary(server)}`;
+    return `Zookeeper version: ${versionOf(server)}\nClients:\n${clients}${askerLine(server)}\n${summary(server)}`;
   },
-  cons: (server) => `${listOf(server, (connection) => ` ${inFull(connection)})\n`)}\n`,
+  cons: (server) =>
+    `${listOf(server, (connection) => ` ${inFull(connection)})\n`)}${askerLine(server)}\n`,
   mntr: (server) => linesOf(figures(server), (name, value) => `zk_${name}\t${value}`),
   conf: (server) => {
     const members = configText(server.status);
@@ -113,7 +117,8 @@ const localReports: typeof reports = {
     const head = `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
     const origin = ({ client, session }: Connection): string =>
       `\tip: /${client.remoteAddress} sessionId: ${idOf(session)}\n`;
-    return `${head}${owners.join('')}Connections dump:\n${listOf(server, origin)}`;
+    const clients = `${listOf(server, origin)}\tip: /${server.asker} sessionId: ${idOf(0)}\n`;
+    return `${head}${owners.join('')}Connections dump:\n${clients}`;
   },
 };
 
@@ -127,16 +132,16 @@ export function needOfWord(word: string): Need | null {
 }
 
 /** The answer to a four-letter word. */
-export function answerWord(word: string, isOnThisHost: boolean, deps: MonitoringDeps): string {
+export function answerWord(word: string, client: ZooKeeperClient, deps: MonitoringDeps): string {
   if (word === 'ruok') return 'imok';
   if (word === 'isro') return deps.serving() === null ? 'ro' : 'rw';
   if (word === 'envi') {
     return `Environment:\n${linesOf(environment(deps), (name, value) => `${name}=${value}`)}`;
   }
-  const report = reports[word] ?? (isOnThisHost ? localReports[word] : undefined);
+  const report = reports[word] ?? (client.isOnThisHost ? localReports[word] : undefined);
   if (report === undefined) return `${word} is not executed because it is not in the whitelist.\n`;
   const server = deps.serving();
-  return server === null ? `${notServing}\n` : report(server);
+  return server === null ? `${notServing}\n` : report({ ...server, asker: client.remoteAddress });
 }
 
 /** The pages of the AdminServer, by path. */
@@ -183,7 +188,7 @@ function latencyOf({ received, timed, totalMillis, longestMillis }: Traffic) {
   };
 }
 
-function counts({ connections: { all, traffic }, status }: Monitored) {
+function counts({ connections: { all, traffic }, status, asker }: Monitored) {
   let outstanding = 0;
   for (const connection of all.values()) outstanding += connection.outstanding;
   return {
@@ -191,7 +196,7 @@ function counts({ connections: { all, traffic }, status }: Monitored) {
     ...latencyOf(traffic),
     packets_received: traffic.received,
     packets_sent: traffic.sent,
-    num_alive_connections: all.size,
+    num_alive_connections: all.size + (asker === undefined ? 0 : 1),
     outstanding_requests: outstanding,
   };
 }
@@ -276,6 +281,10 @@ function clientsOf(server: Monitored): object {
     ...latencyOf(connection.traffic),
   }));
   return { connections, secure_connections: [] };
+}
+
+function askerLine({ asker }: Monitored): string {
+  return ` /${asker}[0](queued=0,recved=1,sent=0)\n`;
 }
 
 function briefly({ client, outstanding, traffic: { received, sent } }: Connection): string {

@@ -169,8 +169,8 @@ function readOther(code: number, reader: JuteReader): Read | Write | Proof {
     case opCode.sasl:
       return { kind: 'sasl', bytes: reader.buffer() };
     case opCode.reconfig:
-      // The cluster manages its own members. kazoo hangs on the error "reconfig is disabled".
-      return { kind: 'known', error: zkError.noAuth };
+      // The cluster manages its own members.
+      return { kind: 'known', error: zkError.reconfigDisabled };
     default:
       return { kind: 'known', error: zkError.unimplemented };
   }

@@ -102,7 +102,9 @@ export class ZooKeeperFront implements Front {
   #begin(socket: ByteSocket, client: ZooKeeperClient, first: Uint8Array): Connection | null {
     if (first[0] !== 0) {
       const word = byteText(first.subarray(0, 4));
+      this.#traffic.received += 1;
       socket.write(utf8Bytes(this.#answerWord(word, client)));
+      this.#traffic.sent += 1;
       closeSoon(socket, this.#deps.clock);
       return null;
     }
@@ -125,7 +127,7 @@ export class ZooKeeperFront implements Front {
         pass.denial(() => need),
       );
     if (denial) return `${word} is not executed: ${denial.message}\n`;
-    return answerWord(word, client.isOnThisHost, this.#monitoring);
+    return answerWord(word, client, this.#monitoring);
   }
 
   /** The connections of the present tree; null: this server is in no cluster. */

@@ -29,6 +29,7 @@ export const zkError = {
   sessionMoved: -118,
   notReadOnly: -119,
   noWatcher: -121,
+  reconfigDisabled: -123,
   quotaExceeded: -125,
 } as const;
 
