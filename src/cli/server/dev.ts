@@ -34,9 +34,9 @@ export function addDev(program: Command, ending: Ending): void {
     });
   dev
     .command('kill-leader')
-    .description('kill the leader of that cluster with SIGKILL')
+    .description('kill the leader with SIGKILL, if it runs on this machine')
     .action(async (_options: unknown, command: Command) => {
-      const { killLeader } = await import('./local-cluster.js');
+      const { killLeader } = await import('./kill-leader.js');
       await killLeader(command.optsWithGlobals<GlobalOptions>());
     });
 }

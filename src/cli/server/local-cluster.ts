@@ -1,5 +1,5 @@
 /**
- * `quorate dev` and `quorate dev kill-leader`: a cluster on this machine, for trying things out.
+ * `quorate dev`: a cluster on this machine, for trying things out.
  * Each server is a process of its own. One that was killed is started again after a moment.
  *
  * Invariant: no server outlives this process, and without --data no file does, unless this process
@@ -13,7 +13,7 @@ import * as path from 'node:path';
 import { defaultTargets, localTargets } from '../../client/default-targets.js';
 import { ownProgram } from '../../server/own-program.js';
 import { checkPort } from '../../server/process/port-check.js';
-import { type GlobalOptions, print, secretOf, withOnlooker } from '../base/context.js';
+import { print, secretOf } from '../base/context.js';
 import { CommandError, UsageError } from '../base/faults.js';
 
 const host = '127.0.0.1';
@@ -86,37 +86,6 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
   return 0;
 }
 
-/** Kills the leader, and prints its name. */
-export async function killLeader(options: GlobalOptions): Promise<void> {
-  await withOnlooker(options, async ({ client }) => {
-    const { leader, clusterId } = await client.status();
-    if (leader === null || clusterId === null)
-      throw new CommandError('there is no leader at the moment; try again');
-    const pid = processesOf(clusterId)[leader.name] ?? 0;
-    if (!(pid > 1))
-      throw new CommandError(`${leader.name} is the leader, but quorate dev did not start it`);
-    process.kill(pid, 'SIGKILL');
-    print(`killed ${leader.name}, the leader; the other servers elect a new one`);
-  });
-}
-
-/** The file from which `kill-leader` reads the process ids of a cluster. */
-function noteOf(clusterId: string): string {
-  return path.join(os.tmpdir(), `quorate-dev-${clusterId.slice(0, 16)}.json`);
-}
-
-/** The process ids of a cluster by server name; empty if it was not started here. */
-function processesOf(clusterId: string): Readonly<Record<string, number | undefined>> {
-  try {
-    const note = noteOf(clusterId);
-    // Others can write to the same folder.
-    if (fs.lstatSync(note).uid !== process.getuid?.()) return {};
-    return JSON.parse(fs.readFileSync(note, 'utf8'));
-  } catch {
-    return {};
-  }
-}
-
 /** The servers of a local cluster, as processes. */
 class LocalCluster {
   /** Rejects if a server ends before the cluster is ready. */
@@ -125,7 +94,7 @@ class LocalCluster {
   readonly #folder: string;
   readonly #children = new Map<string, ChildProcess>();
   #fail = (_: Error): void => {};
-  #clusterId: string | null = null;
+  #isReady = false;
   #isStopping = false;
 
   constructor(addresses: readonly string[], folder: string) {
@@ -150,10 +119,9 @@ class LocalCluster {
       ...(await secretOf({})),
     });
     await client.get('ready');
-    const { clusterId, leader } = await client.status();
+    const { leader } = await client.status();
     await client.close();
-    this.#clusterId = clusterId;
-    this.#note();
+    this.#isReady = true;
     return leader?.name ?? 'one of them';
   }
 
@@ -168,7 +136,6 @@ class LocalCluster {
   /** Sends a signal to all servers. @returns those that still run */
   kill(signal: NodeJS.Signals): readonly ChildProcess[] {
     this.#isStopping = true;
-    if (this.#clusterId !== null) fs.rmSync(noteOf(this.#clusterId), { force: true });
     const running = [...this.#children.values()].filter(
       ({ exitCode, signalCode }) => exitCode === null && signalCode === null,
     );
@@ -194,12 +161,11 @@ class LocalCluster {
     });
     this.#children.set(name, child);
     child.once('exit', (code, signal) => this.#ended(address, name, code ?? signal));
-    this.#note();
   }
 
   #ended(address: string, name: string, how: number | string | null): void {
     if (this.#isStopping) return;
-    if (this.#clusterId === null) {
+    if (!this.#isReady) {
       this.#fail(new CommandError(`${name} did not start (${how})`));
     } else if (how === 0) {
       print(`${name} has stopped`);
@@ -209,14 +175,6 @@ class LocalCluster {
         if (!this.#isStopping) this.#startOne(address);
       }, restartMillis);
     }
-  }
-
-  #note(): void {
-    if (this.#clusterId === null) return;
-    const processes = [...this.#children].map(([name, { pid }]) => [name, pid]);
-    const note = noteOf(this.#clusterId);
-    fs.rmSync(note, { force: true });
-    fs.writeFileSync(note, JSON.stringify(Object.fromEntries(processes)), { flag: 'wx' });
   }
 }
 

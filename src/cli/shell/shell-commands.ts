@@ -116,7 +116,7 @@ export class ShellCommands {
           const reported = await run(command.args.join(' '));
           if (reported !== '') print(reported);
         });
-    add('connect <servers>', 'connect to HOST:PORT[,HOST:PORT…]', (servers) =>
+    add('connect <servers>', 'connect to a member by its name, or to HOST:PORT[,…]', (servers) =>
       this.#connect(servers),
     );
     add('write <value...>', 'set the shared value (the key "value")', (value) =>
@@ -139,11 +139,39 @@ export class ShellCommands {
     }).alias('quit');
   }
 
+  /** The present connection, with its locks, ends only when the new one works. */
   async #connect(servers: string): Promise<string> {
-    const targets = readTargets(servers, []);
+    const options = {
+      ...this.#options,
+      targets: await this.#addressesOf(readTargets(servers, [])),
+    };
+    const opening = this.#deps.open(options);
+    const client = await unlessAborted(opening, this.#ending.signal).catch((error: unknown) => {
+      // After Ctrl-C it may still connect.
+      opening.then((late) => late.close()).catch(() => {});
+      throw error;
+    });
     await this.close();
-    this.#options = { ...this.#options, targets };
-    return `connected to ${(await this.#lent()).address}`;
+    this.#options = options;
+    this.#client = opening;
+    return `connected to ${client.address}`;
+  }
+
+  /** Replaces names of members by their addresses. Other names are host names, and digits a port. */
+  async #addressesOf(targets: readonly string[]): Promise<readonly string[]> {
+    const mayBeName = (target: string): boolean => !/[:/]|^[\d.]+$/.test(target);
+    if (!targets.some(mayBeName)) return targets;
+    const status = await this.#connected()
+      .then((client) => client.status())
+      // The present servers may be gone.
+      .catch(() => null);
+    this.#ending.signal.throwIfAborted();
+    return targets.flatMap((target) => {
+      const member = status?.members.findLast(({ name }) => name === target);
+      if (member === undefined || !mayBeName(target)) return [target];
+      if (member.addresses.length > 0) return member.addresses;
+      throw new CommandError(`no address of ${target} is known: write HOST:PORT`);
+    });
   }
 
   async #write(value: string): Promise<string> {

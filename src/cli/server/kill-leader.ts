@@ -1,0 +1,112 @@
+/**
+ * `quorate dev kill-leader`: kills the leader if it runs on this machine, however it was started.
+ *
+ * Invariant: no other process is killed. So no process id is taken from a file or from a server,
+ * where it could be old or belong to another machine. The operating system tells which process has
+ * the other end of our connection to the leader. That process must have a log open, as no proxy has.
+ */
+
+import { spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { type GlobalOptions, print, withClient } from '../base/context.js';
+import { CommandError } from '../base/faults.js';
+import { printable } from '../text/printable.js';
+
+/** What each process has open, by its id: paths, and TCP connections as `HOST:PORT->HOST:PORT`. */
+export type OpenFiles = ReadonlyMap<number, readonly string[]>;
+
+/** Kills the leader, and prints its name. @throws CommandError if it is not on this machine */
+export async function killLeader(options: GlobalOptions): Promise<void> {
+  let targets: readonly string[] = [];
+  let clusterId = '';
+  await withClient(options, async ({ client }) => {
+    const status = await client.status();
+    const leader = status.members.find(({ memberId }) => memberId === status.leader?.memberId);
+    if (leader === undefined) throw new CommandError('there is no leader at the moment; try again');
+    const isHere = leader.memberId === status.self.memberId && client.address !== null;
+    targets = isHere ? [client.address] : leader.addresses;
+    clusterId = status.clusterId ?? '';
+  });
+  await withClient({ ...options, targets, clusterId }, async ({ client }) => {
+    const { address } = client;
+    const files = process.platform === 'linux' ? filesInProc() : filesByLsof();
+    const { self } = await client.status();
+    if (self.role !== 'leader' || address === null || client.address !== address) {
+      throw new CommandError('the leader has changed; try again');
+    }
+    const name = printable(self.name);
+    const pid = serverProcess(files, process.pid, address);
+    if (pid === null) {
+      throw new CommandError(
+        `${name} is the leader, but is no process of yours on this machine: kill it at ${address}`,
+      );
+    }
+    process.kill(pid, 'SIGKILL');
+    print(`killed ${name}, the leader; the other servers elect a new one`);
+  });
+}
+
+/** The server at the other end of the connections of `clientPid` to `address`; null: not visible. */
+export function serverProcess(files: OpenFiles, clientPid: number, address: string): number | null {
+  const port = address.slice(address.lastIndexOf(':'));
+  const own = files.get(clientPid) ?? [];
+  const otherEnds = own
+    .filter((name) => name.includes('->') && name.endsWith(port))
+    .map((name) => name.split('->').reverse().join('->'));
+  if (otherEnds.length === 0) return null;
+  for (const [pid, names] of files) {
+    const isServer = names.some((name) => /\/\d{12}\.wal$/.test(name));
+    if (isServer && otherEnds.every((end) => names.includes(end))) return pid;
+  }
+  return null;
+}
+
+/** The open files according to Linux. */
+export function filesInProc(): OpenFiles {
+  // The /proc of another pid namespace has ids that mean other processes here.
+  if (unlessHidden(() => readlinkSync('/proc/self')) !== String(process.pid)) return new Map();
+  const sockets = new Map<string, string>();
+  for (const table of ['tcp', 'tcp6']) {
+    const text = unlessHidden(() => readFileSync(`/proc/net/${table}`, 'latin1')) ?? '';
+    for (const row of text.trim().split('\n').slice(1)) {
+      const [, local = '', remote = '', , , , , , , inode] = row.trim().split(/\s+/);
+      sockets.set(`socket:[${inode}]`, `${endOf(local)}->${endOf(remote)}`);
+    }
+  }
+  const files = new Map<number, readonly string[]>();
+  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
+    const names = (unlessHidden(() => readdirSync(`/proc/${pid}/fd`)) ?? []).map((descriptor) => {
+      const name = unlessHidden(() => readlinkSync(`/proc/${pid}/fd/${descriptor}`)) ?? '';
+      return sockets.get(name) ?? name;
+    });
+    files.set(Number(pid), names);
+  }
+  return files;
+}
+
+/** An end of a connection in /proc/net/tcp. A listener on `::` shows IPv4 addresses with a prefix. */
+function endOf(text: string): string {
+  const [host = '', port = ''] = text.split(':');
+  return `${host.replace(/^0{16}FFFF0000/, '')}:${Number.parseInt(port, 16)}`;
+}
+
+/** Processes end at any time, and those of other users cannot be read. */
+function unlessHidden<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch {
+    return null;
+  }
+}
+
+/** The open files according to `lsof`, which is part of macOS. */
+export function filesByLsof(): OpenFiles {
+  const args = ['-nPw', '-Fn', '-u', String(process.getuid?.())];
+  const { stdout, error } = spawnSync('lsof', args, { encoding: 'latin1', maxBuffer: 2 ** 28 });
+  if (error) throw new CommandError(`lsof must find the leader's process: ${error.message}`);
+  const files = new Map<number, readonly string[]>();
+  for (const part of stdout.split(/^p/m).slice(1)) {
+    files.set(Number.parseInt(part, 10), part.match(/(?<=^n).*/gm) ?? []);
+  }
+  return files;
+}
