@@ -8,7 +8,7 @@ import { taken } from './base/context.js';
 import { describeFault, type Ending, exitCodeOf, exitCodes } from './base/faults.js';
 import { runCommandLine } from './base/usage.js';
 import { buildProgram } from './program.js';
-import { etcdVersionText } from './server/etcd.js';
+import { etcdVersionText, withTwoDashes } from './server/etcd.js';
 import { originalArguments } from './text/argument-bytes.js';
 
 /** Commands that handle Ctrl-C themselves. */
@@ -19,7 +19,8 @@ export async function main(words: readonly string[]): Promise<void> {
   quietBrokenPipe();
   const ending: Ending = { code: exitCodes.done };
   try {
-    await run(originalArguments(words), ending);
+    const given = originalArguments(words);
+    await run(given[0] === 'etcd' ? withTwoDashes(given) : given, ending);
   } catch (error) {
     process.stderr.write(`quorate: ${describeFault(error)}\n`);
     ending.code = exitCodeOf(error);
@@ -36,7 +37,7 @@ async function run(words: readonly string[], ending: Ending): Promise<void> {
   if (words.length === 0) {
     program.outputHelp({ error: true });
     ending.code = exitCodes.usage;
-  } else if (/^etcd --?version$/.test(words.join(' '))) process.stdout.write(etcdVersionText());
+  } else if (words.join(' ') === 'etcd --version') process.stdout.write(etcdVersionText());
   else if (!(await runCommandLine(program, words))) ending.code = exitCodes.usage;
 }
 

@@ -20,7 +20,7 @@ import { QuorateError } from '../base/errors.js';
 import { loginBytesMax } from '../base/limits.js';
 import { utf8Length } from '../base/utf8.js';
 import type { ClientDialer } from '../transport/api/transport.js';
-import { formatAddress, parseAddress } from '../wire/bytes/addresses.js';
+import { formatAddress, parseTypedAddress } from '../wire/bytes/addresses.js';
 import { signal } from './arguments.js';
 import { defaultTargets } from './default-targets.js';
 
@@ -43,7 +43,7 @@ export interface TlsOptions {
 
 /** Options of `connect`. */
 export interface ConnectOptions {
-  /** Servers to try, as `host:port`. One is enough: the client learns the others from it.
+  /** Servers to try, as `host:port` or as a URL. One is enough: the client learns the others.
    * @default `server`; else the servers in the environment variable QUORATE_TARGETS; else ports
    * 5555 to 5557 of this machine, where `quorate dev` starts its servers */
   readonly targets?: readonly string[];
@@ -191,7 +191,7 @@ export function settleTargets(named: readonly string[], faults: string[]): reado
       faults.push(`targets[${at}] must be text such as "10.0.0.4:5555", not ${typeof target}`);
       return [];
     }
-    const parsed = parseAddress(target, { port: portDefault, host: '127.0.0.1' });
+    const parsed = parseTypedAddress(target, { port: portDefault, host: '127.0.0.1' });
     if (parsed.ok && parsed.address.port > 0) return [formatAddress(parsed.address)];
     faults.push(parsed.ok ? `"${target}": port 0 is not allowed here` : parsed.fault);
     return [];

@@ -14,6 +14,7 @@ import {
   recordBytesMaxDefault,
   txnOpsMax,
 } from '../base/limits.js';
+import { formatDuration, mebibyte, parseDuration, parseSize } from '../base/units.js';
 import { addressOf } from '../front/etcd/listed-members.js';
 import { listingLimits } from '../machine/commands/cluster-commands.js';
 import { type NetworkSecret, parseSecret } from '../transport/gate/network-secret.js';
@@ -22,7 +23,7 @@ import {
   type Address,
   formatAddress,
   isWildcardHost,
-  parseAddress,
+  parseTypedAddress,
 } from '../wire/bytes/addresses.js';
 import { consoleModes, logFormats, logLevels, modes } from './choices.js';
 import { exposureFault } from './process/exposure.js';
@@ -74,6 +75,9 @@ export interface ServerConfig {
   /** Host names that HTTP requests may use, besides those in `listen` and `advertise`.
    * @default none */
   readonly allowHost: readonly string[];
+  /** As in etcd, the only host names for JSON without TLS; `*`: all. It does not apply to the
+   * console. @default none: the names of this server */
+  readonly hostWhitelist: readonly string[];
   /** PEM files with the certificate and key for gRPC and JSON over TLS. @default null: no TLS */
   readonly certFile: string | null;
   readonly keyFile: string | null;
@@ -236,12 +240,14 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   return { ok: true, config: Object.freeze(timed(config)) };
 }
 
+const hostPattern = text('a host name, an address or *', /^(?:[\w.:-]{1,253}|\*)$/);
+
 const settings: readonly Setting[] = [
   { name: 'id', fallback: 'server1', read: text('a name', /^[\w.-]{1,64}$/) },
   {
     name: 'listen',
     fallback: { host: '127.0.0.1', port: 5555 },
-    read: (raw) => address(String(raw), portDefault),
+    read: (raw) => listener(String(raw), portDefault),
   },
   { name: 'advertise', fallback: [], read: advertised },
   { name: 'peers', fallback: [], read: addresses },
@@ -255,73 +261,70 @@ const settings: readonly Setting[] = [
   {
     name: 'metricsListen',
     fallback: null,
-    read: (raw) => address(String(raw), metricsPortDefault),
+    read: (raw) => listener(String(raw), metricsPortDefault),
   },
   {
     name: 'etcdListen',
     fallback: [],
-    read: listOf((one) => formatAddress(address(one, etcdPort))),
+    read: listOf((one) => formatAddress(listener(one, etcdPort))),
   },
   { name: 'console', fallback: 'read', read: oneOf(consoleModes) },
   { name: 'allowHost', fallback: [], read: listOf(text('a host name', /^[\w.-]{1,253}$/)) },
+  { name: 'hostWhitelist', fallback: [], read: listOf((one) => hostPattern(one.toLowerCase())) },
   { name: 'certFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'trustedCaFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'tls', fallback: false, read: yesOrNo },
   { name: 'autoTls', fallback: false, read: yesOrNo },
   { name: 'certUsers', fallback: true, read: yesOrNo },
-  { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
+  { name: 'tokenTtl', fallback: 300_000, read: duration(1000, 365 * 86_400_000) },
   { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },
   { name: 'auditLog', fallback: null, read: text('a file', /^.{1,4096}$/s) },
-  { name: 'watchProgressNotifyInterval', fallback: 600_000, read: whole(100, 86_400_000) },
+  { name: 'watchProgressNotifyInterval', fallback: 600_000, read: duration(100, 86_400_000) },
   { name: 'advertiseClientUrls', fallback: [], read: urls },
   { name: 'advertisePeerUrls', fallback: [], read: urls },
   { name: 'maxTxnOps', fallback: 128, read: whole(1, txnOpsMax) },
-  { name: 'maxRequestBytes', fallback: 1_572_864, read: whole(1, commandBytesMax) },
+  { name: 'maxRequestBytes', fallback: 1_572_864, read: size(1, commandBytesMax) },
   { name: 'autoCompactionMode', fallback: 'periodic', read: oneOf(['periodic', 'revision']) },
-  {
-    name: 'autoCompactionRetention',
-    fallback: '0',
-    read: text('a number, or a time such as 30m', /^\d{1,12}(?:ms|s|m|h)?$/),
-  },
+  { name: 'autoCompactionRetention', fallback: '0', read: retention },
   {
     name: 'historyMib',
     fallback: null,
     read: (raw) =>
-      raw === 'auto' ? raw : whole(keyHistorySetting.least, keyHistorySetting.most)(raw),
+      raw === 'auto' ? raw : size(keyHistorySetting.least, keyHistorySetting.most, mebibyte)(raw),
   },
   {
     name: 'zookeeperListen',
     fallback: [],
-    read: listOf((one) => formatAddress(address(one, zooKeeperPort))),
+    read: listOf((one) => formatAddress(listener(one, zooKeeperPort))),
   },
   { name: 'zookeeperOpen', fallback: false, read: yesOrNo },
-  { name: 'zookeeperTimeoutMin', fallback: 4000, read: whole(1000, 2 ** 31 - 1) },
-  { name: 'zookeeperTimeoutMax', fallback: 40_000, read: whole(1000, 2 ** 31 - 1) },
-  { name: 'zookeeperRequestBytesMax', fallback: 0xf_ffff, read: whole(1024, 4_000_000) },
+  { name: 'zookeeperTimeoutMin', fallback: 4000, read: duration(1000, 2 ** 31 - 1) },
+  { name: 'zookeeperTimeoutMax', fallback: 40_000, read: duration(1000, 2 ** 31 - 1) },
+  { name: 'zookeeperRequestBytesMax', fallback: 0xf_ffff, read: size(1024, 4_000_000) },
   { name: 'zookeeperSuperDigest', fallback: null, read: text('user:hash', /^[^:]*:[\w+/]{27}=$/) },
   { name: 'zookeeperJaasFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'mode', fallback: null, read: oneOf(modes) },
   { name: 'leader', fallback: false, read: yesOrNo },
-  { name: 'electionTimeoutMin', fallback: 300, read: whole(10, 600_000) },
-  { name: 'electionTimeoutMax', fallback: 600, read: whole(10, 600_000) },
-  { name: 'heartbeatInterval', fallback: 50, read: whole(1, 60_000) },
+  { name: 'electionTimeoutMin', fallback: 300, read: duration(10, 600_000) },
+  { name: 'electionTimeoutMax', fallback: 600, read: duration(10, 600_000) },
+  { name: 'heartbeatInterval', fallback: 50, read: duration(1, 60_000) },
   { name: 'maxMissedHeartbeats', fallback: 0, read: whole(0, 1000) },
   { name: 'logLevel', fallback: 'info', read: oneOf(logLevels) },
   { name: 'logFormat', fallback: null, read: oneOf(logFormats) },
   { name: 'backupEvery', fallback: null, read: duration(60_000, 31 * 86_400_000) },
   { name: 'backupDir', fallback: null, read: text('a folder', /^.{1,4096}$/s) },
   { name: 'backupKeep', fallback: 28, read: whole(1, 10_000) },
-  { name: 'recordBytesMax', fallback: recordBytesMaxDefault, read: whole(1, commandBytesMax / 2) },
+  { name: 'recordBytesMax', fallback: recordBytesMaxDefault, read: size(1, commandBytesMax / 2) },
   { name: 'repair', fallback: true, read: yesOrNo },
   { name: 'voters', fallback: 5, read: whole(1, 7) },
-  { name: 'stabilisation', fallback: 5000, read: whole(0, 3_600_000) },
+  { name: 'stabilisation', fallback: 5000, read: duration(0, 3_600_000) },
   { name: 'snapshotEntries', fallback: 100_000, read: whole(1, 1_000_000_000) },
-  { name: 'snapshotBytesPerSecond', fallback: 134_217_728, read: whole(1024, 10_000_000_000) },
-  { name: 'catchUpBytes', fallback: 536_870_912, read: whole(0, 1_000_000_000_000_000) },
-  { name: 'stateCheck', fallback: 600_000, read: whole(0, 1_000_000_000) },
-  { name: 'scrubBytesPerSecond', fallback: 4_194_304, read: whole(0, 10_000_000_000) },
-  { name: 'stateBytesMax', fallback: null, read: whole(0, 1_000_000_000_000_000) },
+  { name: 'snapshotBytesPerSecond', fallback: 134_217_728, read: size(1024, 10_000_000_000) },
+  { name: 'catchUpBytes', fallback: 536_870_912, read: size(0, 1_000_000_000_000_000) },
+  { name: 'stateCheck', fallback: 600_000, read: duration(0, 1_000_000_000) },
+  { name: 'scrubBytesPerSecond', fallback: 4_194_304, read: size(0, 10_000_000_000) },
+  { name: 'stateBytesMax', fallback: null, read: size(0, 1_000_000_000_000_000) },
 ];
 
 /** Reads and checks the secret; null: none. */
@@ -475,20 +478,29 @@ function whole(min: number, max: number): (raw: unknown) => number {
 
 /** A time in milliseconds, or with a unit, such as 6h. */
 function duration(min: number, max: number): (raw: unknown) => number {
-  const units: Readonly<Record<string, number>> = {
-    s: 1000,
-    m: 60_000,
-    h: 3_600_000,
-    d: 86_400_000,
-  };
   return (raw) => {
-    const [, digits, unit = ''] = /^(\d{1,12})(?:ms|([smhd]))?$/.exec(String(raw)) ?? [];
-    const millis = Number(digits) * (units[unit] ?? 1);
-    if (millis >= min && millis <= max) return millis;
-    throw new Error(
-      `"${String(raw)}" is not a time from ${min / 60_000}m to ${max / 86_400_000}d, such as 6h`,
-    );
+    const millis = parseDuration(String(raw).trim(), 1);
+    if (millis !== null && millis >= min && millis <= max) return millis;
+    const range = `${formatDuration(min)} to ${formatDuration(max)}`;
+    throw new Error(`"${String(raw)}" is not a time from ${range} (units: ms, s, m, h, d)`);
   };
+}
+
+/** A number of `unitBytes`, or a size with a unit, such as 2GiB. */
+function size(min: number, max: number, unitBytes = 1): (raw: unknown) => number {
+  return (raw) => {
+    const value = parseSize(String(raw).trim(), unitBytes);
+    if (value !== null && value >= min && value <= max) return value;
+    const range = `${min} to ${max} ${unitBytes === mebibyte ? 'MiB' : 'bytes'}`;
+    throw new Error(`"${String(raw)}" is not a size from ${range} (units: KiB, MiB, GiB, MB, GB)`);
+  };
+}
+
+/** It stays text, because the mode decides what a number means. */
+function retention(raw: unknown): string {
+  const value = String(raw);
+  if (parseDuration(value, 1) !== null) return value;
+  throw new Error(`"${value}" is not a number, or a time such as 30m`);
 }
 
 function oneOf(choices: readonly string[]): (raw: unknown) => string {
@@ -544,7 +556,7 @@ function advertised(raw: unknown): readonly string[] {
   if (list.length > addressesMax)
     throw new Error(`${list.length} addresses, at most ${addressesMax}`);
   return list.map((one) => {
-    const parsed = parseAddress(one, { port: 0 });
+    const parsed = parseTypedAddress(one, { port: 0 });
     if (!parsed.ok) throw new Error(parsed.fault);
     if (!isWildcardHost(parsed.address.host)) return formatAddress(parsed.address);
     throw new Error(
@@ -553,8 +565,13 @@ function advertised(raw: unknown): readonly string[] {
   });
 }
 
+function listener(raw: string, port: number): Address {
+  if (!/^\s*https:\/\//i.test(raw)) return address(raw, port);
+  throw new Error('https:// does not turn TLS on: write host:port, and see tls and cert-file');
+}
+
 function address(raw: string, port: number): Address {
-  const parsed = parseAddress(raw, { host: '127.0.0.1', port });
+  const parsed = parseTypedAddress(raw, { host: '127.0.0.1', port });
   if (!parsed.ok) throw new Error(parsed.fault);
   return parsed.address;
 }

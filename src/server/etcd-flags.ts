@@ -2,8 +2,8 @@
  * Translates etcd's flags, environment variables and configuration file into Quorate's settings. So
  * a unit file or a static pod only needs another program. Source: etcd's file `etcdmain/help.go`.
  *
- * Invariant: a setting that keeps clients out is never ignored. Other settings without a meaning
- * here cause a warning.
+ * Invariant: no setting is dropped without a word. Each is used, rejected, or named in a warning.
+ * One that limits who may connect is rejected if it cannot be used.
  */
 
 import { existsSync, readFileSync } from 'node:fs';
@@ -11,6 +11,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { QuorateError } from '../base/errors.js';
 import { commandBytesMax, txnOpsMax } from '../base/limits.js';
+import { parseDuration, parseSize } from '../base/units.js';
 import { hostOf, isLoopbackHost } from '../wire/bytes/addresses.js';
 import type { RawConfig } from './config.js';
 
@@ -38,6 +39,7 @@ const renamed: Readonly<Record<string, string>> = {
   'quota-backend-bytes': 'stateBytesMax',
   'bcrypt-cost': 'bcryptCost',
   'auto-compaction-mode': 'autoCompactionMode',
+  'auto-compaction-retention': 'autoCompactionRetention',
 };
 
 /** Limits that may be higher in etcd: their names here, and the highest values. */
@@ -59,10 +61,18 @@ const refused: Readonly<Record<string, string>> = {
   discovery: 'list the members in initial-cluster',
   'discovery-srv': 'list the members in initial-cluster',
   'discovery-token': 'list the members in initial-cluster',
+  'discovery-endpoints': 'list the members in initial-cluster',
 };
 
-/** The units of Go's durations, milliseconds. */
-const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+/** Settings that are text. For all others, false and 0 mean the default. */
+const textSetting = /(?:name|dir|file|token|cn|whitelist)$/;
+
+/** The sections of the configuration file, and how the flags for their keys begin. */
+const sections: Readonly<Record<string, string>> = {
+  'client-transport-security': '',
+  'peer-transport-security': 'peer-',
+  'discovery-config': 'discovery-',
+};
 
 /** @throws QuorateError BAD_REQUEST if Quorate cannot do what a setting asks for */
 export function translateEtcdFlags(start: EtcdStart): Translation {
@@ -79,20 +89,24 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
   const flags: Record<string, unknown> = { id, data, mdns: false, historyMib: 'auto' };
   for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
   Object.assign(flags, peerFlags(given, id, start.hasSecret));
-  Object.assign(flags, otherFlags(given, flags['heartbeatInterval'] !== undefined));
   const warnings: string[] = [];
+  Object.assign(flags, otherFlags(given, flags['heartbeatInterval'] !== undefined, warnings));
   Object.assign(flags, clientFlags(given, flags, start.hasSecret, warnings));
   Object.assign(flags, tokenFlags(given, warnings));
   for (const [name, [own, most]] of Object.entries(limits)) {
     const value = given.take(name);
-    flags[own] = Number(value) > most ? most : value;
-    if (Number(value) > most) warnings.push(`${name} is lowered to ${most}`);
+    const isHigher = (parseSize(value ?? '') ?? 0) > most;
+    flags[own] = isHigher ? most : value;
+    if (isHigher) warnings.push(`${name} is lowered to ${most}`);
   }
   // etcd listens on localhost by default. So its flags contain the operator's decision.
   const decides = !start.hasSecret && !start.environment['QUORATE_OPEN'];
   if (decides && reachesOthers(flags)) flags['open'] = true;
   const ignored = given.rest.join(', ');
   if (ignored !== '') warnings.push(`these settings have no effect: ${ignored}`);
+  const replaced = given.replaced.join(', ');
+  if (replaced !== '')
+    warnings.push(`as in etcd, config-file replaces these settings: ${replaced}`);
   return { flags, warnings };
 }
 
@@ -116,7 +130,9 @@ function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConf
   }
   if (members.size > 0 && !members.has(id)) throw wrong(`initial-cluster has no member ${id}`);
   const peers = [...members].flatMap(([name, urls]) => (name === id ? [] : urls));
-  const isNew = given.take('initial-cluster-state') !== 'existing';
+  const state = given.take('initial-cluster-state') ?? 'new';
+  const isNew = state === 'new';
+  if (!isNew && state !== 'existing') throw wrong('initial-cluster-state: write new or existing');
   if (!isNew && peers.length === 0) throw wrong('initial-cluster: list the existing members');
   const advertised = given.urls('initial-advertise-peer-urls');
   return {
@@ -138,8 +154,8 @@ function clientFlags(
   const named = [...given.urls('listen-client-urls'), ...given.urls('listen-client-http-urls')];
   const listen = named.length > 0 ? named : [new URL('http://localhost:2379')];
   // As in etcd, it has no effect without a URL that needs it.
-  const isAuto = given.take('auto-tls') !== undefined;
-  const autoTls = (isAuto && listen.some(({ protocol }) => protocol === 'https:')) || undefined;
+  const hasHttps = listen.some(({ protocol }) => protocol === 'https:');
+  const autoTls = (hasHttps && given.take('auto-tls') !== undefined) || undefined;
   const hasCert = flags['certFile'] !== undefined || autoTls;
   const hasCa = flags['trustedCaFile'] !== undefined;
   const namesAreUsers = given.take('client-cert-auth') !== undefined;
@@ -155,7 +171,7 @@ function clientFlags(
     }
   }
   const advertised = given.urls('advertise-client-urls');
-  const allowed = given.take('host-whitelist')?.split(',') ?? [];
+  const allowed = (given.take('host-whitelist') ?? '*').split(',').map((name) => name.trim());
   const names = [...advertised.map(({ hostname }) => hostname), ...allowed].filter((name) =>
     /^[\w.-]+$/.test(name),
   );
@@ -165,30 +181,30 @@ function clientFlags(
     certUsers: hasCa ? namesAreUsers : undefined,
     advertiseClientUrls: urlsOf(advertised),
     allowHost: names.join(',') || undefined,
+    hostWhitelist: allowed.join(','),
   };
 }
 
 function tokenFlags(given: EtcdSettings, warnings: string[]): RawConfig {
-  const [type, ...options] = given.take('auth-token')?.split(',') ?? [];
-  const seconds = given.take('auth-token-ttl');
-  if (type !== 'jwt') return { tokenTtl: seconds && Number(seconds) * 1000 };
+  const [type = 'simple', ...options] = given.take('auth-token')?.split(',') ?? [];
+  if (type === 'simple') return { tokenTtl: millisOf(given.take('auth-token-ttl'), 1000) };
+  if (type !== 'jwt') throw wrong('auth-token: write simple or jwt');
   warnings.push('auth-token: the cluster signs tokens with its own key, and accepts no others');
   const ttl = options.find((option) => option.startsWith('ttl='))?.slice('ttl='.length);
-  return { tokenTtl: ttl && millisOf(ttl) };
+  return { tokenTtl: millisOf(ttl) };
 }
 
-function otherFlags(given: EtcdSettings, hasHeartbeat: boolean): RawConfig {
+function otherFlags(given: EtcdSettings, hasHeartbeat: boolean, warnings: string[]): RawConfig {
   // A heartbeat that was chosen for etcd fits etcd's default timeout.
-  const electionTimeoutMin = given.take('election-timeout') ?? (hasHeartbeat ? '1000' : undefined);
-  const progress = given.take('watch-progress-notify-interval');
-  const kept = given.take('auto-compaction-retention');
-  const [metrics] = given.urls('listen-metrics-urls');
+  const timeout = millisOf(given.take('election-timeout'), 1) ?? (hasHeartbeat ? 1000 : undefined);
+  const [metrics, ...more] = given.urls('listen-metrics-urls');
   if (metrics?.protocol === 'https:') throw wrong('listen-metrics-urls: only http is supported');
+  if (more.length > 0) warnings.push('listen-metrics-urls: only the first URL is used');
   return {
-    electionTimeoutMin,
-    electionTimeoutMax: electionTimeoutMin && 2 * Number(electionTimeoutMin),
-    watchProgressNotifyInterval: progress && millisOf(progress),
-    autoCompactionRetention: kept && (/^\d+$/.test(kept) ? kept : `${Math.ceil(millisOf(kept))}ms`),
+    electionTimeoutMin: timeout,
+    electionTimeoutMax: timeout && 2 * timeout,
+    // In the configuration file, it is a number of nanoseconds.
+    watchProgressNotifyInterval: millisOf(given.take('watch-progress-notify-interval'), 1e-6),
     metricsListen: metrics && addressOf(metrics),
     logLevel: given.take('log-level')?.replace(/^(?:panic|fatal)$/, 'error'),
     logFormat: given.take('log-format')?.replace('console', 'text'),
@@ -197,6 +213,8 @@ function otherFlags(given: EtcdSettings, hasHeartbeat: boolean): RawConfig {
 
 /** The settings of etcd. Each is taken once; the rest has no effect. */
 class EtcdSettings {
+  /** Flags and variables that have no effect because there is a configuration file. */
+  readonly replaced: readonly string[] = [];
   readonly #values = new Map<string, string>();
 
   constructor({ words, environment }: EtcdStart) {
@@ -212,11 +230,12 @@ class EtcdSettings {
     }
     const file = this.take('config-file');
     if (file === undefined) return;
-    // As in etcd, the file replaces all other settings.
+    this.replaced = this.rest;
     this.#values.clear();
-    const { 'client-transport-security': security, ...rest } = readYaml(file);
-    for (const [name, value] of Object.entries({ ...rest, ...(security as object) })) {
-      this.#set(name, value);
+    for (const [name, value] of Object.entries(readYaml(file))) {
+      const prefix = sections[name];
+      if (prefix === undefined) this.#set(name, value);
+      else for (const [key, part] of Object.entries(value ?? {})) this.#set(prefix + key, part);
     }
   }
 
@@ -228,18 +247,19 @@ class EtcdSettings {
   take(name: string): string | undefined {
     const value = this.#values.get(name);
     this.#values.delete(name);
-    return value;
+    const isDefault = /^(?:0|0s|f|false)$/i.test(value ?? '') && !textSetting.test(name);
+    return isDefault ? undefined : value;
   }
 
   urls(name: string): readonly URL[] {
     return (this.take(name)?.split(',') ?? []).map((text) => urlOf(name, text.trim()));
   }
 
-  /** In etcd, empty values, `false` and 0 mean the default. */
+  /** An empty value sets nothing. */
   #set(name: string, value: unknown): void {
     const plain = name.replace(/^experimental-/, '');
     const text = String(value ?? '');
-    if (['', 'false', '0'].includes(text) && plain !== 'name') this.#values.delete(plain);
+    if (text === '' && plain !== 'name') this.#values.delete(plain);
     else this.#values.set(plain, text);
   }
 }
@@ -270,11 +290,11 @@ function urlsOf(urls: readonly URL[]): string | undefined {
   return urls.map((url) => `${url.protocol}//${addressOf(url)}`).join(',') || undefined;
 }
 
-/** A duration of Go, such as `1m30s`. */
-function millisOf(text: string): number {
-  if (!/^(?:[\d.]+(?:ms|s|m|h))+$/.test(text)) throw wrong(`"${text}" is not a time such as 5s`);
-  const parts = [...text.matchAll(/([\d.]+)([a-z]+)/g)];
-  return parts.reduce((sum, [, count, unit = '']) => sum + Number(count) * (units[unit] ?? 0), 0);
+/** A duration of Go, such as `1m30s`. @param bareMillis the unit of a number without one */
+function millisOf(text: string | undefined, bareMillis?: number): number | undefined {
+  const millis = text === undefined ? undefined : parseDuration(text, bareMillis);
+  if (millis === null) throw wrong(`"${text}" is not a time such as 5s`);
+  return millis;
 }
 
 function wrong(message: string): QuorateError {

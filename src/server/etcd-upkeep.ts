@@ -8,6 +8,7 @@
 import type { Clock, Timer } from '../base/clock.js';
 import { keyHistorySetting } from '../base/limits.js';
 import { Queue } from '../base/queue.js';
+import { parseDuration } from '../base/units.js';
 import { listedMembers } from '../front/etcd/listed-members.js';
 import { type Listings, listingLimits } from '../machine/commands/cluster-commands.js';
 import type { Command } from '../machine/commands/commands.js';
@@ -25,7 +26,8 @@ const lookMillis = 250;
 const byRevisionMillis = 5 * 60_000;
 const periodicMillisMax = 6 * 60_000;
 
-const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+/** As in etcd, a retention without a unit is in hours. */
+const hourMillis = 3_600_000;
 
 /** The settings that it uses. */
 export type UpkeepSettings = Pick<
@@ -116,15 +118,13 @@ export class EtcdUpkeep {
     const millis = this.#clock.monotonicMillis();
     if (millis < this.#compactAtMillis) return null;
     const { autoCompactionMode, autoCompactionRetention } = this.#settings;
-    const [, digits, unit = 'h'] = /^(\d+)(\D+)?$/.exec(autoCompactionRetention) ?? [];
-    const count = Number(digits);
-    if (count === 0) return null;
+    const keptMillis = parseDuration(autoCompactionRetention, hourMillis);
+    if (keptMillis === 0) return null;
     let revision = 0;
     if (autoCompactionMode === 'revision') {
       this.#compactAtMillis = millis + byRevisionMillis;
-      revision = state.revision - count;
-    } else {
-      const keptMillis = count * (units[unit] ?? 1);
+      revision = state.revision - Number(autoCompactionRetention);
+    } else if (keptMillis !== null) {
       this.#compactAtMillis = millis + Math.min(keptMillis / 10, periodicMillisMax);
       // Followers take note too, so that a new leader can go on at once.
       this.#past.push({ millis, revision: state.revision });

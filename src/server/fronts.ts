@@ -40,7 +40,8 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const { recordBytesMax } = config;
   const hasSecret = config.secret !== null;
   const gate = () => grpc.gate;
-  const shared = { clock: nodeClock, log, meters, gate, hostNames: hostNamesOf(config) };
+  const hosts = { hostNames: hostNamesOf(config), hostWhitelist: config.hostWhitelist };
+  const shared = { clock: nodeClock, log, meters, gate, ...hosts };
   const page: ConsoleFront = new ConsoleFront({
     ...shared,
     timeline,

@@ -21,6 +21,7 @@ import { zkError } from '../../src/machine/commands/znode-commands.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { newSecretText } from '../../src/transport/gate/network-secret.js';
 import { AuthClient } from '../etcd/auth-client.js';
+import { freePort } from '../process/free-port.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { ConsoleStage } from './console-stage.js';
 
@@ -264,6 +265,28 @@ test('answers that are not read count as work in progress, until their client le
   await stage.status('/');
   const all = Array.from({ length: 16 }, () => stage.status('/console/ask/policy', {}));
   assert.equal(await Promise.all(all), Array(16).fill(200));
+});
+
+test("etcd's whitelist opens JSON to other names, but neither the console nor any page", async () => {
+  const range = ['/v3/kv/range', { key: 'YQ==' }] as const;
+  const host = 'store.example:2379';
+  await using any = await ConsoleStage.start({ hostWhitelist: ['*'] });
+  assert.is(await any.status(...range, { host }), 200);
+  for (const path of ['/version', '/metrics']) {
+    assert.is(await any.status(path, undefined, { host }), 200, path);
+  }
+  assert.is(await any.status(...range, { host, origin: `http://${host}` }), 403);
+  assert.is(await any.status('/', undefined, { host }), 403);
+  assert.is(await any.status('/console/ask/leases', { from: '' }, { host }), 403);
+
+  const metricsListen = `127.0.0.1:${await freePort()}`;
+  await using one = await ConsoleStage.start({ hostWhitelist: ['Store.example'], metricsListen });
+  assert.is(await one.status(...range, { host }), 200);
+  assert.is(await one.status(...range, { host: 'other.example' }), 421);
+  assert.is(await one.status(...range), 421, 'as in etcd, addresses must be listed too');
+  assert.is(await one.status('/metrics'), 421);
+  const probe = await fetch(`http://${metricsListen}/livez`, { headers: { connection: 'close' } });
+  assert.is(probe.status, 200);
 });
 
 test.run();

@@ -6,10 +6,10 @@
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { formatDuration } from '../../src/base/units.js';
 import {
   checkPolicy,
   defaultPolicy,
-  formatDuration,
   formatPolicy,
   mergePolicy,
   parsePolicy,
@@ -56,7 +56,7 @@ test('every fault is reported at once', () => {
     /cannot read "voters=five"/,
     /voters=9 is out of bounds: 1 to 7/,
     /cannot read "dead-after=10": write it like dead-after=10s/,
-    /dead-after=999ms is out of bounds: 1s to 720h/,
+    /dead-after=999ms is out of bounds: 1s to 30d/,
     /cannot read "least=3s"/,
     /least is given twice/,
     /cannot read "voters=-1"/,

@@ -239,4 +239,13 @@ test('requests go to the leader as they are; a server in no cluster passes nothi
   assert.is(stage.requests.length, requests.length);
 });
 
+test('the machine gets the settings of a policy as plain numbers', () => {
+  const stage = new Stage();
+  stage.ask({ type: 'setPolicy', text: 'history-mib=2GiB container-ms=1m dead-after=1m30s' });
+  assert.equal(
+    stage.bench.machine.policy().words.map(({ name, value }) => `${name}=${value}`),
+    ['container-ms=60000', 'dead-after=90s', 'history-mib=2048'],
+  );
+});
+
 test.run();

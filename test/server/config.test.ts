@@ -57,6 +57,7 @@ test('nothing said gives the defaults', () => {
     zookeeperSuperDigest: null,
     zookeeperJaasFile: null,
     allowHost: [],
+    hostWhitelist: [],
     certFile: null,
     keyFile: null,
     trustedCaFile: null,
@@ -212,8 +213,12 @@ test('single faults', () => {
     [{ zone: 'rack 3' }, /--zone: "rack 3" is not a name/],
     [{ zone: 'z'.repeat(65) }, /--zone: "z+" is not a name/],
     [{ mode: 'soap' }, /--mode: "soap" is unknown; it should be one of native, grpc/],
-    [{ heartbeatInterval: '0' }, /--heartbeat-interval: "0" is not a whole number from 1/],
-    [{ heartbeatInterval: '' }, /--heartbeat-interval: "" is not a whole number/],
+    [{ heartbeatInterval: '0' }, /--heartbeat-interval: "0" is not a time from 1ms to 1m/],
+    [{ heartbeatInterval: '' }, /--heartbeat-interval: "" is not a time/],
+    [{ stateBytesMax: '2G' }, /--state-bytes-max: "2G" is not a size from 0 to/],
+    [{ etcdListen: 'https://a:1' }, /does not turn TLS on/],
+    [{ peers: 'http://a:1/v3' }, /without a path or a user/],
+    [{ peers: 'http://ann:secret@a:1' }, /"http:..…@a:1": write host:port/],
     [{ electionTimeoutMin: '100' }, /below three heartbeats/],
     [{ expect: '3', mdns: '0' }, /expect \(3\) needs peers or mDNS/],
     [{ expect: '3', leader: '1' }, /either expect or leader/],
@@ -225,6 +230,34 @@ test('single faults', () => {
     [{ config: '/nowhere/at/all.yaml' }, /config file \/nowhere\/at\/all.yaml: ENOENT/],
   ];
   for (const [flags, pattern] of rows) assert.match(faults(flags).join('\n'), pattern);
+});
+
+test('every time and every size may have a unit', () => {
+  const times = ['tokenTtl', 'watchProgressNotifyInterval', 'stabilisation', 'stateCheck'];
+  times.push(
+    'zookeeperTimeoutMin',
+    'zookeeperTimeoutMax',
+    'electionTimeoutMin',
+    'electionTimeoutMax',
+  );
+  const sizes = ['maxRequestBytes', 'zookeeperRequestBytesMax', 'recordBytesMax', 'catchUpBytes'];
+  sizes.push('snapshotBytesPerSecond', 'scrubBytesPerSecond', 'stateBytesMax');
+  const all = (time: string, size: string): RawConfig => ({
+    ...Object.fromEntries(times.map((name) => [name, time])),
+    ...Object.fromEntries(sizes.map((name) => [name, size])),
+  });
+  assert.equal(
+    good({ ...all('1m30s', '1.5MiB'), heartbeatInterval: '1s', historyMib: '2GiB' }),
+    good({ ...all('90000', '1572864'), heartbeatInterval: '1000', historyMib: '2048' }),
+  );
+});
+
+test('every address may be a URL', () => {
+  const all = (one: string): RawConfig => ({ listen: one, advertise: one, etcdListen: one });
+  assert.equal(
+    good({ ...all('http://localhost:1/'), peers: 'https://a,HTTP://[::1]:2/' }),
+    good({ ...all('localhost:1'), peers: 'a:5555,[::1]:2' }),
+  );
 });
 
 test('a time has a unit, or is in milliseconds', () => {

@@ -145,7 +145,7 @@ test('a program names an option that there is none of', async () => {
   const wrong = serve('wrong', { ide: 'x', heartbeatInterval: 0 } as ServerOptions);
   const error = await wrong.catch((reason) => reason);
   assert.is(error.code, 'BAD_REQUEST');
-  assert.match(error.message, /heartbeatInterval: "0" is not a whole number.*no option "ide"/);
+  assert.match(error.message, /heartbeatInterval: "0" is not a time.*no option "ide"/);
 });
 
 test('a program ends when its work is done, closed or not, and not before', async () => {

@@ -7,7 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withTwoDashes } from '../../src/cli/server/etcd.js';
 import { type EtcdStart, translateEtcdFlags } from '../../src/server/etcd-flags.js';
+import { namedFlags, rejectedFlags, usedFlags } from './etcd-flag-names.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-flags-'));
 test.after(() => rmSync(folder, { recursive: true }));
@@ -25,6 +27,7 @@ test('without flags, it has the ports and the folder of etcd', () => {
     data: 'default.etcd',
     mdns: false,
     historyMib: 'auto',
+    hostWhitelist: '*',
   };
   const ports = { listen: 'localhost:2380', etcdListen: 'localhost:2379' };
   assert.equal(translated(''), { flags: { ...flags, ...ports }, warnings: [] });
@@ -48,11 +51,11 @@ test('a static pod is translated, and the rest is named', () => {
       peers: '10.0.0.2:2380,[fd00::3]:2380',
       etcdListen: '127.0.0.1:2379,10.0.0.1:2379',
       ...{ metricsListen: '127.0.0.1:2381', snapshotEntries: '10000' },
-      ...{ electionTimeoutMin: '500', electionTimeoutMax: 1000 },
+      ...{ electionTimeoutMin: 500, electionTimeoutMax: 1000, hostWhitelist: '*' },
       watchProgressNotifyInterval: 65_000,
       advertiseClientUrls: 'https://cp1.example:2379',
       advertisePeerUrls: 'https://10.0.0.1:2380',
-      ...{ historyMib: 'auto', autoCompactionRetention: '5400000ms' },
+      ...{ historyMib: 'auto', autoCompactionRetention: '1h30m' },
       ...{ maxTxnOps: '1000', maxRequestBytes: 4_194_304 },
     },
     warnings: [
@@ -97,12 +100,17 @@ test('a file replaces the flags', () => {
   const security = 'client-transport-security: { cert-file: c, key-file: k, auto-tls: false }';
   writeFileSync(file, `name: filed\nwal-dir:\n${security}\n`);
   const { flags, warnings } = translated(`--name flagged --data-dir x --config-file ${file}`);
-  assert.equal([flags.id, flags.data, flags.certFile, warnings], ['filed', 'filed.etcd', 'c', []]);
+  assert.equal([flags.id, flags.data, flags.certFile], ['filed', 'filed.etcd', 'c']);
+  assert.equal(warnings, [
+    'these settings have no effect: auto-tls',
+    'as in etcd, config-file replaces these settings: name, data-dir',
+  ]);
 });
 
 test('what would be less safe than etcd, or would hide its data, is refused', () => {
   mkdirSync(join(folder, 'old/member/snap'), { recursive: true });
   writeFileSync(join(folder, 'names.yaml'), 'client-transport-security: { allowed-cn: [a] }');
+  writeFileSync(join(folder, 'discovery.yaml'), 'discovery-config: { token: a }');
   const tls = '--cert-file c --key-file k';
   const rows: readonly (readonly [string, RegExp])[] = [
     [`--data-dir ${folder}/old`, /contains the data of etcd/],
@@ -116,9 +124,70 @@ test('what would be less safe than etcd, or would hide its data, is refused', ()
     ['--listen-client-urls localhost:2379', /is not a URL/],
     ['--initial-cluster other=http://a:1', /has no member default/],
     ['--initial-cluster-state existing', /list the existing members/],
+    ['--initial-cluster-state old', /write new or existing/],
+    ['--auth-token other', /write simple or jwt/],
+    [`--config-file ${folder}/discovery.yaml`, /discovery-token is not supported/],
     ['name', /is not a flag/],
   ];
   for (const [line, error] of rows) assert.throws(() => translated(line), error, line);
+});
+
+type Settings = Readonly<Record<string, string>>;
+
+/** The same settings from each source. */
+const sources: Readonly<Record<string, (settings: Settings) => ReturnType<typeof translated>>> = {
+  flag: (settings) => translated(each(settings, (name, value) => `--${name}=${value}`).join(' ')),
+  variable: (settings) => {
+    const variable = (name: string) => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
+    const environment = Object.fromEntries(
+      each(settings, (name, value) => [variable(name), value]),
+    );
+    return translated('', { environment });
+  },
+  file: (settings) => {
+    writeFileSync(join(folder, 'all.yaml'), JSON.stringify(settings));
+    return translated(`--config-file ${join(folder, 'all.yaml')}`);
+  },
+};
+
+function each<T>(settings: Settings, made: (name: string, value: string) => T): T[] {
+  return Object.entries(settings).map(([name, value]) => made(name, value));
+}
+
+for (const [source, translate] of Object.entries(sources)) {
+  test(`every ${source} of etcd is used, rejected, or named in a warning`, () => {
+    for (const [name, [value, others = {}]] of Object.entries(usedFlags)) {
+      const { flags, warnings } = translate({ ...others, [name]: value });
+      assert.not.equal(flags, translate(others).flags, name);
+      assert.not.match(warnings.join(), 'no effect', name);
+    }
+    for (const name of rejectedFlags) {
+      assert.throws(() => translate({ [name]: 'true' }), new RegExp(`^${name} is not supported`));
+    }
+    for (const name of namedFlags) {
+      // False and 0 are not the default of every flag: enable-grpc-gateway, max-learners.
+      for (const value of ['x', 'false', '0']) {
+        const { warnings } = translate({ [name]: value });
+        assert.equal(warnings, [`these settings have no effect: ${name}`], `${name}=${value}`);
+      }
+    }
+  });
+}
+
+test('a flag that is used only in part, or not with these others, is named too', () => {
+  writeFileSync(join(folder, 'peer.yaml'), 'peer-transport-security: { allowed-cn: [a] }');
+  const rows: readonly (readonly [string, RegExp])[] = [
+    ['--listen-metrics-urls http://localhost:1,http://localhost:2', /only the first URL/],
+    ['--auto-tls', /no effect: auto-tls/],
+    ['--auth-token jwt --auth-token-ttl 60', /no effect: auth-token-ttl/],
+    [`--config-file ${folder}/peer.yaml`, /no effect: peer-allowed-cn/],
+  ];
+  for (const [line, warning] of rows) assert.match(translated(line).warnings.join(), warning, line);
+});
+
+test('a flag may have one dash', () => {
+  const words = ['-trusted-ca-file=-a', '-name', 'a', '--name', '-t', '-1'];
+  assert.equal(withTwoDashes(words), ['--trusted-ca-file=-a', '--name', ...words.slice(2)]);
 });
 
 test.run();

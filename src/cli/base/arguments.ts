@@ -5,19 +5,11 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
+import { parseDuration, parseSize } from '../../base/units.js';
 import { splitTargets } from '../../client/default-targets.js';
 import type { Fence } from '../../client/types/calls.js';
 import type { GetOptions } from '../../client/types/key-shapes.js';
 import { UsageError } from './faults.js';
-
-/** Units of time, in milliseconds. */
-const units: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
 
 /** -t may be given several times, each with several targets. */
 export function readTargets(text: string, before: readonly string[] | undefined): string[] {
@@ -48,10 +40,8 @@ export const emptyText = 'It is empty: perhaps a variable is not set.';
 
 /** A duration in seconds, or with a unit: `500ms`, `2s`, `1m`. @returns milliseconds */
 export function readDuration(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m)?$/.exec(text);
-  const unit = units[match?.[2] ?? 's'] ?? 1000;
-  const millis = Math.round(Number(match?.[1]) * unit);
-  if (!match || millis < 1 || millis > 86_400_000) {
+  const millis = parseDuration(text, 1000);
+  if (!millis || millis > 86_400_000) {
     throw new InvalidArgumentError('Expected a time such as 5s or 500ms, at most a day.');
   }
   return millis;
@@ -102,11 +92,8 @@ export function readWhole(text: string): number {
  * @returns milliseconds since 1970
  */
 export function readSince(text: string): number {
-  const ago = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text);
-  if (ago) {
-    const unit = units[ago[2] ?? ''] ?? 0;
-    return Math.max(0, Math.round(Date.now() - Number(ago[1]) * unit));
-  }
+  const ago = parseDuration(text);
+  if (ago !== null) return Math.max(0, Date.now() - ago);
   const millis = /^\d{4}-\d{2}-\d{2}(T[\d:.]+(Z|[+-]\d{2}:\d{2})?)?$/.test(text)
     ? Date.parse(text)
     : Number.NaN;
@@ -118,13 +105,16 @@ export function readSince(text: string): number {
 
 /** How long to keep something: `90s`, `10m`, `2h`, `7d`. @returns milliseconds */
 export function readAge(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text);
-  const unit = units[match?.[2] ?? ''] ?? 0;
-  const millis = Math.round(Number(match?.[1] ?? 0) * unit);
-  if (millis < 1 || !Number.isSafeInteger(millis)) {
-    throw new InvalidArgumentError('Expected a time such as 90s, 10m, 2h or 7d.');
-  }
-  return millis;
+  const millis = parseDuration(text);
+  if (millis) return millis;
+  throw new InvalidArgumentError('Expected a time such as 90s, 10m, 2h or 7d.');
+}
+
+/** A size in bytes, or with a unit: `100MB`, `2GiB`. @returns bytes, at least `least` */
+export function readSize(text: string, least: number): number {
+  const bytes = parseSize(text);
+  if (bytes !== null && bytes >= least) return bytes;
+  throw new InvalidArgumentError(`Expected a size such as 100MB or 2GiB, or bytes from ${least}.`);
 }
 
 /** Checks the words of a command: Node can pass on only UTF-8. */

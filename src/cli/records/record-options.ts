@@ -19,6 +19,7 @@ import {
   readFence,
   readName,
   readSince,
+  readSize,
   readWhole,
 } from '../base/arguments.js';
 import { type CommandContext, type GlobalOptions, withClient } from '../base/context.js';
@@ -319,7 +320,11 @@ function addKeeping(stream: Command): void {
     .argument('<name>', 'name of the stream; created if it does not exist', readName)
     .description('show or set how many records a stream keeps')
     .option('--records <n>', 'keep at most this many records', readCount)
-    .option('--bytes <n>', 'keep at most this many bytes, and always the newest record', readCount)
+    .option(
+      '--bytes <size>',
+      'keep at most this much, such as 2GiB, and always the newest record',
+      (text) => readSize(text, 1),
+    )
     .option('--age <time>', 'keep records for this time, such as 90s, 10m, 2h or 7d', readAge)
     .option('--none', 'remove all limits')
     .addHelpText(

@@ -3,6 +3,7 @@
  * Each change prints the new state of the stream.
  */
 
+import { formatDuration } from '../../base/units.js';
 import type { RetentionLimits, StreamsResult } from '../../client/types/calls.js';
 import type { Consistency } from '../base/arguments.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
@@ -171,18 +172,6 @@ function limitsOf({ retention }: State): readonly string[] {
   return [
     ...(recordsMax === null ? [] : [`${recordsMax} records`]),
     ...(bytesMax === null ? [] : [`${bytesMax} bytes`]),
-    ...(ageMillisMax === null ? [] : [ageText(ageMillisMax)]),
+    ...(ageMillisMax === null ? [] : [formatDuration(ageMillisMax)]),
   ];
-}
-
-/** An age in the format of `--age`, in its largest whole unit. */
-function ageText(millis: number): string {
-  const units = [
-    ['d', 86_400_000],
-    ['h', 3_600_000],
-    ['m', 60_000],
-    ['s', 1000],
-  ] as const;
-  const found = units.find(([, unit]) => millis % unit === 0);
-  return found === undefined ? `${millis}ms` : `${millis / found[1]}${found[0]}`;
 }

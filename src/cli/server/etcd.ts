@@ -42,6 +42,11 @@ export function etcdVersionText(): string {
   return `etcd Version: ${etcdVersion}\nQuorate Version: ${programVersion()}\n`;
 }
 
+/** etcd's flags may have one dash. The parser would read `-trusted-ca-file=…` as our option `-t`. */
+export function withTwoDashes(words: readonly string[]): readonly string[] {
+  return words.map((word) => word.replace(/^-(?=[a-z][a-z\d-]{2,}(?:=|$))/, '--'));
+}
+
 /** An empty word is probably a variable that is not set. */
 function readFlag(word: string, before: readonly string[] = []): readonly string[] {
   return [...before, readName(word)];

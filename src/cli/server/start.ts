@@ -28,12 +28,13 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--metrics-listen <host:port>', 'serve metrics, health and status over HTTP here')
     .option('--etcd-listen <host:port,...>', 'also serve gRPC and JSON here, such as :2379')
     .option('--allow-host <name,...>', 'other names of this server in HTTP requests')
+    .option('--host-whitelist <name,...>', 'serve JSON only for these names, or * for all')
     .addOption(listed('--mode <mode>', 'not needed: all protocols are always served', modes))
     .option('--config <file>', 'YAML file with settings')
     .option('-l, --leader', 'create a cluster without searching for one')
-    .option('--election-timeout-min <ms>', 'minimum election timeout (default: 300)')
-    .option('--election-timeout-max <ms>', 'maximum election timeout (default: 600)')
-    .option('--heartbeat-interval <ms>', 'time between heartbeats (default: 50)')
+    .option('--election-timeout-min <time>', 'minimum election timeout (default: 300ms)')
+    .option('--election-timeout-max <time>', 'maximum election timeout (default: 600ms)')
+    .option('--heartbeat-interval <time>', 'time between heartbeats (default: 50ms)')
     .option('--max-missed-heartbeats <n>', 'minimum election timeout in heartbeats')
     .addOption(
       listed('--log-level <level>', 'error, warn, info or debug (default: info)', logLevels),
@@ -44,18 +45,15 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--backup-every <time>', 'back up the cluster, for instance every 6h (default: never)')
     .option('--backup-dir <dir>', 'folder for these backups')
     .option('--backup-keep <n>', 'how many of them to keep (default: 28)')
-    .option('--record-bytes-max <bytes>', 'largest record or value (default: 1048576)')
+    .option('--record-bytes-max <size>', 'largest record or value (default: 1MiB)')
     .option('--voters <n>', 'number of voters, odd (default: 5)')
-    .option('--stabilisation <ms>', 'time until a healthy new server votes (default: 5000)')
+    .option('--stabilisation <time>', 'time until a healthy new server votes (default: 5s)')
     .option('--snapshot-entries <n>', 'log entries between snapshots (default: 100000)')
-    .option('--snapshot-bytes-per-second <n>', 'rate of sending snapshots (default: 134217728)')
-    .option('--catch-up-bytes <n>', 'log kept for servers that are behind (default: 536870912)')
-    .option('--state-check <ms>', 'time between state corruption checks (default: 600000)')
-    .option('--scrub-bytes-per-second <n>', 'rate of checking files for damage (default: 4194304)')
-    .option(
-      '--state-bytes-max <bytes>',
-      'memory for stored data (default: 2/3 of all; 0: no limit)',
-    )
+    .option('--snapshot-bytes-per-second <size>', 'rate of sending snapshots (default: 128MiB)')
+    .option('--catch-up-bytes <size>', 'log kept for servers that are behind (default: 512MiB)')
+    .option('--state-check <time>', 'time between state corruption checks (default: 10m)')
+    .option('--scrub-bytes-per-second <size>', 'rate of checking files for damage (default: 4MiB)')
+    .option('--state-bytes-max <size>', 'memory for stored data (default: 2/3 of all; 0: no limit)')
     .addHelpText('after', examples)
     .action(async (_options: unknown, command: Command) => {
       const { runServer } = await import('../../server/process/run.js');
@@ -74,18 +72,18 @@ function addSecurityOptions(start: Command): void {
     .option('--key-file <file>', 'private key of this certificate')
     .option('--trusted-ca-file <file>', 'require client certificates signed by these authorities')
     .option('--no-cert-users', 'do not take the name in a client certificate as its user')
-    .option('--token-ttl <ms>', 'time until an unused token expires (default: 300000)')
+    .option('--token-ttl <time>', 'time until an unused token expires (default: 5m)')
     .option('--bcrypt-cost <n>', 'cost of password hashes (default: 10)')
     .option('--audit-log <file>', 'append who changed what, as lines of JSON');
 }
 
 function addEtcdOptions(start: Command): void {
   start
-    .option('--watch-progress-notify-interval <ms>', "for etcd's watches (default: 600000)")
+    .option('--watch-progress-notify-interval <time>', "for etcd's watches (default: 10m)")
     .option('--advertise-client-urls <urls>', "client URLs that etcd's clients are told")
     .option('--advertise-peer-urls <urls>', "peer URLs that etcd's clients are told")
     .option('--max-txn-ops <n>', "operations in a transaction of etcd's API (default: 128)")
-    .option('--max-request-bytes <n>', "largest write of etcd's API (default: 1572864)")
+    .option('--max-request-bytes <size>', "largest write of etcd's API (default: 1.5MiB)")
     .option('--auto-compaction-mode <mode>', 'periodic (default) or revision')
     .option('--auto-compaction-retention <n>', 'history to keep: 30m, hours, or revisions')
     .option('--history-mib <n>', 'memory for the history of keys, if the policy sets none');
@@ -95,9 +93,9 @@ function addZooKeeperOptions(start: Command): void {
   start
     .option('--zookeeper-listen <host:port,...>', "also serve ZooKeeper's clients here: :2181")
     .option('--zookeeper-open', "serve ZooKeeper's clients without secret or certificate")
-    .option('--zookeeper-timeout-min <ms>', 'shortest session timeout (default: 4000)')
-    .option('--zookeeper-timeout-max <ms>', 'longest session timeout (default: 40000)')
-    .option('--zookeeper-request-bytes-max <n>', 'jute.maxbuffer (default: 1048575)')
+    .option('--zookeeper-timeout-min <time>', 'shortest session timeout (default: 4s)')
+    .option('--zookeeper-timeout-max <time>', 'longest session timeout (default: 40s)')
+    .option('--zookeeper-request-bytes-max <size>', 'jute.maxbuffer (default: 1048575)')
     .option('--zookeeper-super-digest <user:hash>', 'the user that no ACL restricts')
     .option('--zookeeper-jaas-file <file>', 'users for SASL DIGEST-MD5');
 }
@@ -112,6 +110,9 @@ function listed(flags: string, description: string, values: readonly string[]): 
 const examples = `
 You can also set each option as an environment variable (--listen as QUORATE_LISTEN) or in the
 --config file. Options override the environment, and the environment overrides the file.
+
+Times and sizes take units, such as 500ms, 1s, 6h, 100MB or 2GiB. Without one, they are
+milliseconds and bytes.
 
 Examples:
   quorate start --id server1 --listen 0.0.0.0:5555 --secret-file secret.key

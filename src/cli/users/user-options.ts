@@ -5,7 +5,7 @@
 
 import { Argument, type Command, Option } from 'commander';
 import { permissionKinds } from '../../machine/commands/permission-names.js';
-import { examples, readName, readWhole } from '../base/arguments.js';
+import { examples, readName, readSize, readWhole } from '../base/arguments.js';
 import { withClient } from '../base/context.js';
 import type { UserCommands } from './user-commands.js';
 
@@ -40,12 +40,14 @@ function addUser(user: Command): void {
     .argument(...name)
     .argument(...role);
   add(user, 'limit', 'limit what a user may use; 0 removes a limit', [
-    'ann --requests-per-second 500 --stored-bytes 100000000',
+    'ann --requests-per-second 500 --stored-bytes 100MB',
     'ann --watches 0',
   ])
     .argument(...name)
     .option('--requests-per-second <n>', 'requests at each server', readWhole)
-    .option('--stored-bytes <n>', 'size of all data that the user may write', readWhole)
+    .option('--stored-bytes <size>', 'size of all data that the user may write', (text) =>
+      readSize(text, 0),
+    )
     .option('--watches <n>', 'open watches and follows at each server', readWhole);
   add(user, 'delete', 'delete a user', ['ann']).argument(...name);
   add(user, 'list', 'list the users with their roles and limits', ['']);

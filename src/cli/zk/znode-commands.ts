@@ -53,10 +53,11 @@ export async function withSession(
   // Not by QUORATE_USER: without TLS, this protocol sends the password as plain text.
   const { user, password } = flags.user === undefined ? {} : await loginOf(flags);
   const owner = (user === undefined && process.env['QUORATE_ZK_USER']) || null;
+  const isHttps = targetsOf(flags).some((target) => /^https:\/\//i.test(target));
   const client = await ZooKeeperClient.connect({
     targets: await checkedTargets(targetsOf(flags)),
     timeoutMillis: timeLimitOf(flags),
-    tls: Object.keys(tls).length > 0 ? tls : null,
+    tls: Object.keys(tls).length > 0 || isHttps ? tls : null,
     user: user === undefined ? owner : `${user}:${password}`,
     isPrivate: owner !== null,
   });

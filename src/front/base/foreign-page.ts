@@ -31,3 +31,33 @@ export function foreignPageFault(
   const isOwn = origin === undefined || origin.replace(/^https?:\/\//, '') === host;
   return isOwn ? null : `pages of ${origin} may not use this server`;
 }
+
+/** Which host names the JSON gateway and the pages for monitoring serve. */
+export interface HostRules {
+  /** See `foreignPageFault`. */
+  readonly hostNames: readonly string[];
+  /** etcd's `--host-whitelist`, in lower case; `*` is every name. @default only `hostNames` */
+  readonly hostWhitelist?: readonly string[];
+}
+
+/**
+ * Like `foreignPageFault`, but a whitelist replaces the server's own names, as in etcd. Pages still
+ * need one of those, because browsers send `Origin` with every request that reads or writes data.
+ * @param isExempt the request came over TLS or to the port for metrics, where etcd allows all names
+ * @returns the HTTP status and the reason in one line; null: the request is served
+ */
+export function validateHost(
+  source: Source,
+  { hostNames, hostWhitelist = [] }: HostRules,
+  isExempt: boolean,
+): { readonly status: 403 | 421; readonly message: string } | null {
+  if (hostWhitelist.length > 0) {
+    const name = hostOf(source.host ?? '').toLowerCase();
+    if (!isExempt && !hostWhitelist.includes('*') && !hostWhitelist.includes(name)) {
+      return { status: 421, message: `the host "${name}" is not allowed: see --host-whitelist` };
+    }
+    if (source.origin === undefined) return null;
+  }
+  const message = foreignPageFault(source, hostNames);
+  return message === null ? null : { status: 403, message };
+}

@@ -21,6 +21,7 @@ import { Http2Connection, preface, type RequestReceiver } from '../../http2/http
 import type { Http2Stream } from '../../http2/http2-stream.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Audit } from '../base/audit.js';
+import type { HostRules } from '../base/foreign-page.js';
 import type { Front } from '../base/front.js';
 import { Gate } from '../base/gate.js';
 import { LocalState } from '../base/local-state.js';
@@ -52,7 +53,7 @@ const messageBytesDefault = 2 * 1024 * 1024;
 const additionalBytes = 512 * 1024;
 
 /** What the front works with. */
-export interface GrpcFrontDeps {
+export interface GrpcFrontDeps extends HostRules {
   readonly clock: Clock;
   readonly log: Log;
   /** Creates the APIs for a replica. */
@@ -60,8 +61,6 @@ export interface GrpcFrontDeps {
   readonly logins: LoginOptions;
   /** @default there is no audit log */
   readonly audit?: Audit | undefined;
-  /** See `foreignPageFault`. */
-  readonly hostNames: readonly string[];
   /** @default calls are not counted */
   readonly meters?: Meters;
   /** Answers requests for pages that belong to no API. @returns false: it is none of them */
@@ -115,6 +114,7 @@ export class GrpcFront implements Front {
       bodyBytesMax: 2 * messageBytesMax,
       bodies: { bytesLeft: this.#memory.limit },
       hostNames: deps.hostNames,
+      hostWhitelist: deps.hostWhitelist ?? [],
     };
     this.#http = createServer((request, response) => {
       const client = this.#sockets.get(request.socket);

@@ -9,7 +9,7 @@ import type { Socket } from 'node:net';
 import { errorName, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, Method } from '../../grpc/methods.js';
 import { ProtobufError } from '../../grpc/protobuf.js';
-import { foreignPageFault } from '../base/foreign-page.js';
+import { type HostRules, validateHost } from '../base/foreign-page.js';
 import type { Api } from './api.js';
 import { fromJson, type Json, type JsonStyle, jsonValues, toJson } from './json-messages.js';
 
@@ -43,15 +43,13 @@ const httpStatus: Readonly<Record<number, number>> = {
 };
 
 /** What the gateway needs from its front. */
-export interface JsonGatewayDeps {
+export interface JsonGatewayDeps extends HostRules {
   readonly apis: () => readonly Api[];
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest body of a request, bytes. */
   readonly bodyBytesMax: number;
   /** The memory that is left for all bodies that are not complete yet. */
   readonly bodies: { bytesLeft: number };
-  /** See `foreignPageFault`. */
-  readonly hostNames: readonly string[];
 }
 
 /** A request, its response and its client. */
@@ -66,9 +64,10 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   const { request, response } = exchange;
   const [path = '', search] = (request.url ?? '').split('?');
   const query = new URLSearchParams(search);
-  const fault = foreignPageFault(request.headers, deps.hostNames);
-  if (fault !== null) {
-    sendError(response, { code: statusCode.permissionDenied, message: fault });
+  const rejection = validateHost(request.headers, deps, exchange.client.usesTls);
+  if (rejection !== null) {
+    const { status, message } = rejection;
+    send(response, status, errorJson({ code: statusCode.permissionDenied, message }));
     return;
   }
   // Paths begin with a slash, so they never find a property that all objects have.

@@ -20,7 +20,7 @@ import { action, toRead } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { type Address, formatAddress } from '../../wire/bytes/addresses.js';
 import { statusBeyondHost } from '../../wire/bytes/beyond-host.js';
-import { foreignPageFault } from '../base/foreign-page.js';
+import { type HostRules, validateHost } from '../base/foreign-page.js';
 import type { Front } from '../base/front.js';
 import { type Credentials, type Gate, Pass } from '../base/gate.js';
 import { Sampler } from './sampler.js';
@@ -40,7 +40,7 @@ const statusOf: Partial<Record<ErrorInfo['code'], number>> = {
   STOPPING: 503,
 };
 
-type Client = Credentials['client'];
+type Client = Credentials['client'] & { readonly usesTls?: boolean; readonly isOnOwnPort?: true };
 
 /** The response for a page. */
 interface Page {
@@ -49,7 +49,7 @@ interface Page {
   readonly body: string;
 }
 
-export interface HttpFrontDeps {
+export interface HttpFrontDeps extends HostRules {
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
@@ -62,8 +62,6 @@ export interface HttpFrontDeps {
   ) => { readonly status: number; readonly body: object | string } | undefined;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
-  /** See `foreignPageFault`. */
-  readonly hostNames: readonly string[];
 }
 
 export class HttpFront implements Front {
@@ -140,6 +138,7 @@ export class HttpFront implements Front {
     const server = createServer({ ...limits, maxHeaderSize: 8192 }, (request, response) => {
       void this.#answer(request, response, {
         host: request.socket.remoteAddress?.replace(/^::ffff:/, ''),
+        isOnOwnPort: true,
       });
     });
     server.maxConnections = connectionsMax;
@@ -188,8 +187,9 @@ export class HttpFront implements Front {
 
   async #page(request: IncomingMessage, client: Client): Promise<Page> {
     const { method, url = '', headers, socket: requester } = request;
-    const fault = foreignPageFault(headers, this.#deps.hostNames);
-    if (fault !== null) return plain(403, fault);
+    const isExempt = client.isOnOwnPort ?? client.usesTls ?? false;
+    const rejection = validateHost(headers, this.#deps, isExempt);
+    if (rejection !== null) return plain(rejection.status, rejection.message);
     if (method !== 'GET' && method !== 'HEAD') return plain(405, 'only GET is allowed');
     const [path = '', query] = url.split('?');
     if (path === '/status' || path === '/metrics') {

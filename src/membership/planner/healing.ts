@@ -12,6 +12,7 @@
  */
 
 import { evictionReason } from '../../base/may-rejoin.js';
+import { formatDuration } from '../../base/units.js';
 import type { MemberChange, MemberId } from '../../raft/types.js';
 import {
   deadForMillis,
@@ -23,7 +24,6 @@ import {
   witnesses,
 } from './member-health.js';
 import { type MemberView, nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.js';
-import { formatDuration } from './policy.js';
 import {
   checked,
   isNumberAtFault,

@@ -8,9 +8,9 @@
  * Source: design of membership, "Failing and healing".
  */
 
+import { formatDuration } from '../../base/units.js';
 import type { MemberId } from '../../raft/types.js';
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
-import { formatDuration } from './policy.js';
 
 /** Whether a learner has caught up and been healthy for long enough to vote. */
 export function isReady(input: PlannerInput, id: MemberId): boolean {

@@ -8,6 +8,7 @@
  */
 
 import { containerSetting, keyHistorySetting } from '../../base/limits.js';
+import { formatDuration, mebibyte, parseDuration, parseSize } from '../../base/units.js';
 
 /** The operator's settings. */
 export interface MembershipPolicy {
@@ -66,7 +67,8 @@ const waitMillisMax = 30 * 24 * 3_600_000;
 
 interface Word {
   readonly field: keyof MembershipPolicy;
-  readonly kind: 'count' | 'duration';
+  /** `millis` and `mebibytes` are written as counts, because the machine reads them too. */
+  readonly kind: 'count' | 'duration' | 'millis' | 'mebibytes';
   readonly least: number;
   readonly most: number;
 }
@@ -93,22 +95,14 @@ const words: ReadonlyMap<string, Word> = new Map<string, Word>([
     'stuck-after',
     { field: 'stuckAfterMillis', kind: 'duration', least: 1000, most: waitMillisMax },
   ],
-  [keyHistorySetting.name, { field: 'historyMib', kind: 'count', ...keyHistorySetting }],
-  [containerSetting.name, { field: 'containerMillis', kind: 'count', ...containerSetting }],
+  [keyHistorySetting.name, { field: 'historyMib', kind: 'mebibytes', ...keyHistorySetting }],
+  [containerSetting.name, { field: 'containerMillis', kind: 'millis', ...containerSetting }],
 ]);
 
 /** The word of each field: the inverse of `words`. */
 const wordOf: ReadonlyMap<keyof MembershipPolicy, string> = new Map(
   [...words].map(([word, { field }]) => [field, word]),
 );
-
-/** Units of a duration, milliseconds, the largest first. */
-const units: readonly (readonly [string, number])[] = [
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1000],
-  ['ms', 1],
-];
 
 /** Returns `base` with the fields that `entry` sets. */
 export function mergePolicy(base: MembershipPolicy, entry: PolicyEntry): MembershipPolicy {
@@ -150,7 +144,7 @@ export function formatPolicy(policy: PolicyEntry): readonly string[] {
   for (const [word, { field, kind }] of words) {
     const value = policy[field];
     if (value === undefined) continue;
-    texts.push(`${word}=${kind === 'count' ? value : formatDuration(value)}`);
+    texts.push(`${word}=${kind === 'duration' ? formatDuration(value) : value}`);
   }
   return texts;
 }
@@ -180,14 +174,6 @@ export function checkPolicy(policy: MembershipPolicy): readonly string[] {
   return faults;
 }
 
-/** A duration as people write it: `10s`, `1h`, `1500ms`. */
-export function formatDuration(millis: number): string {
-  for (const [unit, size] of units) {
-    if (millis >= size && millis % size === 0) return `${millis / size}${unit}`;
-  }
-  return `${Math.round(millis)}ms`;
-}
-
 /** A field and its value, or one line saying what is wrong with the text. */
 function readWord(
   text: string,
@@ -201,20 +187,17 @@ function readWord(
   const { field, kind } = word;
   const value = at < 0 ? null : readValue(kind, text.slice(at + 1));
   if (value === null) {
-    const example = kind === 'count' ? `${name}=5` : `${name}=10s (or ms, m, h)`;
+    const example = kind === 'duration' ? `${name}=10s (or ms, m, h, d)` : `${name}=5`;
     return `cannot read "${text}": write it like ${example}`;
   }
   return boundsFault(name, kind, value, word) ?? { field, value };
 }
 
-/** A whole number, or a duration in milliseconds; null: neither. */
+/** The value of a setting, in the unit of its field; null: the text is not of its kind. */
 function readValue(kind: Word['kind'], text: string): number | null {
-  const match = /^(\d{1,12})(ms|s|m|h)?$/.exec(text);
-  if (match === null) return null;
-  const [, digits, unit] = match;
-  if (kind === 'count') return unit === undefined ? Number(digits) : null;
-  const size = units.find(([name]) => name === unit)?.[1];
-  return size === undefined ? null : Number(digits) * size;
+  if (kind === 'count') return /^\d{1,12}$/.test(text) ? Number(text) : null;
+  if (kind === 'mebibytes') return parseSize(text, mebibyte);
+  return kind === 'millis' ? parseDuration(text, 1) : parseDuration(text);
 }
 
 function boundsFault(
@@ -225,6 +208,6 @@ function boundsFault(
 ): string | null {
   if (Number.isInteger(value) && value >= least && value <= most) return null;
   const show = (bound: number): string =>
-    kind === 'count' ? String(bound) : formatDuration(bound);
+    kind === 'duration' ? formatDuration(bound) : String(bound);
   return `${word}=${show(value)} is out of bounds: ${show(least)} to ${show(most)}`;
 }

@@ -3,12 +3,12 @@
  * same checks as the planner and decides nothing.
  */
 
+import { formatDuration } from '../../base/units.js';
 import type { MemberId } from '../../raft/types.js';
 import { sharedNames } from './healing.js';
 import { isDead, isReady, isUp, witnesses } from './member-health.js';
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
 import { plan } from './planner.js';
-import { formatDuration } from './policy.js';
 import type { WhyReport } from './report.js';
 
 /** Explains the state of a member. @param leaving it is being removed. */

@@ -88,9 +88,11 @@ export class ActivePolicy {
     const policy = mergePolicy(this.#base, readPolicy(textsOf([...before, ...kept])));
     const faults = checkPolicy(policy);
     if (faults.length > 0) return { ok: false, fault: faults.join('; ') };
-    const reported = words.map(({ name, value }) => ({
+    // The log gets each value in one form: the machine reads `history-mib` only as a number.
+    const written = formatPolicy(parsed.entry).map(wordOf);
+    const reported = words.map(({ name }) => ({
       name,
-      value: value === backWord ? '' : value,
+      value: written.find((word) => word.name === name)?.value ?? '',
     }));
     return { ok: true, words: reported };
   }

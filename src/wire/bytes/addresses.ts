@@ -66,6 +66,21 @@ export function parseAddress(text: string, defaults: AddressDefaults = {}): Pars
   return join(trimmed, host, trimmed.slice(colon + 1), defaults);
 }
 
+/**
+ * Reads an address that a person has typed or copied, so also one like `http://host:port/`. The
+ * scheme selects neither the protocol nor the default port.
+ */
+export function parseTypedAddress(text: string, defaults: AddressDefaults): ParsedAddress {
+  const address = text
+    .trim()
+    .replace(/^https?:\/\//i, '')
+    .replace(/\/$/, '');
+  if (!/[/@]/.test(address)) return parseAddress(address, defaults);
+  // What precedes the @ may be a password.
+  const shown = text.replace(/[^/]*@/g, '…@');
+  return fault(shown, 'write host:port or http://host:port, without a path or a user');
+}
+
 /** Writes an address in the form that `parseAddress` reads. */
 export function formatAddress(address: Address): string {
   const host = address.host.includes(':') ? `[${address.host}]` : address.host;

@@ -1,0 +1,66 @@
+/**
+ * Durations and sizes as people write them: `1m30s`, `2GiB`. Settings, the policy and the options of
+ * commands all use these parsers. Each caller knows its own range, and the unit of a bare number.
+ */
+
+/** Milliseconds of each unit, the largest first. */
+const durationUnits: ReadonlyMap<string, number> = new Map([
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['m', 60_000],
+  ['s', 1000],
+  ['ms', 1],
+]);
+
+/** One mebibyte, bytes. */
+export const mebibyte = 2 ** 20;
+
+/** The first letters of the units of size, each 1000 or 1024 times the one before. */
+const sizePrefixes = 'kmgt';
+
+/** Tools such as Helm write large numbers with an exponent. */
+const bareNumber = /^\d+(?:\.\d+)?(?:e\+?\d+)?$/;
+
+/**
+ * Reads a duration such as `500ms`, `1.5s`, `10m`, `1h30m` or `7d`.
+ * @param bareMillis the unit of a number without one; by default such a number is invalid
+ * @returns whole milliseconds, rounded; null: the text is no duration
+ */
+export function parseDuration(text: string, bareMillis?: number): number | null {
+  if (bareNumber.test(text)) return bareMillis ? rounded(Number(text) * bareMillis) : null;
+  if (!/^(?:\d+(?:\.\d+)? ?(?:ms|[smhd]))+$/.test(text)) return null;
+  let millis = 0;
+  for (const [, count, unit = ''] of text.matchAll(/([\d.]+) ?([a-z]+)/g)) {
+    millis += Number(count) * (durationUnits.get(unit) ?? 0);
+  }
+  return rounded(millis);
+}
+
+/** A duration in its largest whole unit: `10s`, `7d`, `1500ms`. */
+export function formatDuration(millis: number): string {
+  for (const [unit, size] of durationUnits) {
+    if (millis >= size && millis % size === 0) return `${millis / size}${unit}`;
+  }
+  return `${Math.round(millis)}ms`;
+}
+
+/**
+ * Reads a size such as `512B`, `2GiB` or `2Gi` (powers of 1024), or `2GB` (powers of 1000). `2G` is
+ * invalid: Docker means the first by it, and Kubernetes the second.
+ * @param unitBytes the unit of the result, and of a number without one
+ * @returns a whole number of these units, rounded; null: the text is no size
+ */
+export function parseSize(text: string, unitBytes = 1): number | null {
+  if (bareNumber.test(text)) return rounded(Number(text));
+  const match = /^(\d+(?:\.\d+)?) ?(?:b|([kmgt])(b|ib?))$/.exec(text.toLowerCase());
+  if (match === null) return null;
+  const [, count, prefix, ending] = match;
+  const power = prefix === undefined ? 0 : sizePrefixes.indexOf(prefix) + 1;
+  return rounded((Number(count) * (ending === 'b' ? 1000 : 1024) ** power) / unitBytes);
+}
+
+/** A small amount must not become 0, which often means "never" or "no limit". */
+function rounded(amount: number): number | null {
+  const whole = Math.round(amount);
+  return Number.isSafeInteger(whole) && (whole > 0 || amount === 0) ? whole : null;
+}
