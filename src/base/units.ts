@@ -1,6 +1,6 @@
 /**
- * Durations and sizes as people write them: `1m30s`, `2GiB`. Settings, the policy and the options of
- * commands all use these parsers. Each caller knows its own range, and the unit of a bare number.
+ * Durations and sizes as people write them: `1m30s`, `2GiB`. Settings, the policy and commands all
+ * use these parsers. Each caller knows its own range, and the unit of a bare number.
  */
 
 /** Milliseconds of each unit, the largest first. */
@@ -28,9 +28,9 @@ const bareNumber = /^\d+(?:\.\d+)?(?:e\+?\d+)?$/;
  */
 export function parseDuration(text: string, bareMillis?: number): number | null {
   if (bareNumber.test(text)) return bareMillis ? rounded(Number(text) * bareMillis) : null;
-  if (!/^(?:\d+(?:\.\d+)? ?(?:ms|[smhd]))+$/.test(text)) return null;
+  if (!/^(?:\d+(?:\.\d+)?(?:ms|[smhd]))+$/.test(text)) return null;
   let millis = 0;
-  for (const [, count, unit = ''] of text.matchAll(/([\d.]+) ?([a-z]+)/g)) {
+  for (const [, count, unit = ''] of text.matchAll(/([\d.]+)([a-z]+)/g)) {
     millis += Number(count) * (durationUnits.get(unit) ?? 0);
   }
   return rounded(millis);

@@ -11,7 +11,7 @@ test('a duration has a unit, unless the caller knows one', () => {
     ['0s', 0],
     ['500ms', 500],
     ['1.1s', 1100],
-    ['10 s', 10_000],
+    ['10 s', null],
     ['1h30m', 5_400_000],
     ['1m30s500ms', 90_500],
     ['7d', 604_800_000],

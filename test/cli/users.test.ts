@@ -60,7 +60,7 @@ test('an operator with the secret manages users, and replaces a lost password', 
       ['user grant ann shop', ''],
       ['user list', 'USER LOGIN ROLES\nann password shop\napp certificate\nroot password root'],
       ['user limit app', 'give --requests-per-second, --stored-bytes or --watches'],
-      ['user limit app --stored-bytes 9 --watches 2 --requests-per-second 5', ''],
+      ['user limit app --stored-bytes 0.009kB --watches 2 --requests-per-second 5', ''],
       ['user limit app --watches 0', ''],
       [
         'user list',

@@ -18,9 +18,10 @@ test('durations', () => {
     ['5s', 5000],
     ['250ms', 250],
     ['2m', 120_000],
+    ['1h30m', 5_400_000],
   ];
   for (const [text, millis] of rows) assert.is(readDuration(text), millis, text);
-  for (const text of ['', '0', '-1', '5 s', 'ms', '1h', '1e9', '99999m', 'NaN']) {
+  for (const text of ['', '0', '-1', '5 s', 'ms', '25h', '1e9', '99999m', 'NaN']) {
     assert.throws(() => readDuration(text), /time/, text);
   }
 });

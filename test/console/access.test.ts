@@ -267,7 +267,7 @@ test('answers that are not read count as work in progress, until their client le
   assert.equal(await Promise.all(all), Array(16).fill(200));
 });
 
-test("etcd's whitelist opens JSON to other names, but neither the console nor any page", async () => {
+test("etcd's whitelist opens JSON to other names, except for pages and the console", async () => {
   const range = ['/v3/kv/range', { key: 'YQ==' }] as const;
   const host = 'store.example:2379';
   await using any = await ConsoleStage.start({ hostWhitelist: ['*'] });

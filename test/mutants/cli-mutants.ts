@@ -46,6 +46,15 @@ export const cliMutants: readonly Mutant[] = [
     why: 'the server named 2 is removed instead of member 2',
   },
   {
+    name: 'whitelist-admits-pages',
+    traps: [],
+    file: 'src/front/base/foreign-page.ts',
+    from: 'if (source.origin === undefined) return null;',
+    to: 'return null;',
+    killer: { file: 'console/access.test.ts', test: "etcd's whitelist opens JSON to other names" },
+    why: 'by DNS rebinding, a web page reads and writes the keys of quorate etcd',
+  },
+  {
     name: 'value-with-a-newline-more',
     traps: [],
     file: 'src/cli/keys/key-commands.ts',

@@ -45,7 +45,8 @@ test('the shell connects to a member by its name, and keeps a connection that wo
 test('a proxy in front of the leader is not killed', async () => {
   const port = await freePort();
   const forward = `require('net').createServer((socket) => {
-    socket.on('error', () => {}).pipe(require('net').connect(${leader.port}, '127.0.0.1')).pipe(socket);
+    const server = require('net').connect(${leader.port}, '127.0.0.1');
+    socket.on('error', () => {}).pipe(server).pipe(socket);
   }).listen(${port}, '127.0.0.1', () => console.log());`;
   const proxy = spawn(process.execPath, ['-e', forward]);
   try {

@@ -282,7 +282,9 @@ async function compareEndings(pair: Pair): Promise<void> {
       });
       seen.push((await client.call(request)).error, await closed);
     }
-    seen.push((await clients[0]?.call({ op: 'reconfig' }))?.error);
+    const admin = await ZkClient.connect(address);
+    seen.push((await admin.call({ op: 'reconfig' })).error);
+    admin.close();
     const names = async (word: string) => (await askWord(address, word)).match(/^[A-Z][^:\n]*/gm);
     for (const word of ['ruok', 'crst', 'srst']) seen.push(await askWord(address, word));
     const isReset = /^Sent: \d$/m.test(await askWord(address, 'srvr'));

@@ -3,7 +3,7 @@
  *
  * Invariant: no other process is killed. So no process id is taken from a file or from a server,
  * where it could be old or belong to another machine. The operating system tells which process has
- * the other end of our connection to the leader. That process must have a log open, as no proxy has.
+ * the other end of our connection to the leader. It must have a log open, which no proxy has.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -62,7 +62,7 @@ export function serverProcess(files: OpenFiles, clientPid: number, address: stri
 }
 
 /** The open files according to Linux. */
-export function filesInProc(): OpenFiles {
+function filesInProc(): OpenFiles {
   // The /proc of another pid namespace has ids that mean other processes here.
   if (unlessHidden(() => readlinkSync('/proc/self')) !== String(process.pid)) return new Map();
   const sockets = new Map<string, string>();

@@ -70,8 +70,10 @@ const reports: Readonly<Record<string, (server: Monitored) => string>> = {
     const clients = listOf(server, (connection) => ` ${briefly(connection)})\n`);
     return `Zookeeper version: ${versionOf(server)}\nClients:\n${clients}${askerLine(server)}\n${summary(server)}`;
   },
-  cons: (server) =>
-    `${listOf(server, (connection) => ` ${inFull(connection)})\n`)}${askerLine(server)}\n`,
+  cons: (server) => {
+    const clients = listOf(server, (connection) => ` ${inFull(connection)})\n`);
+    return `${clients}${askerLine(server)}\n`;
+  },
   mntr: (server) => linesOf(figures(server), (name, value) => `zk_${name}\t${value}`),
   conf: (server) => {
     const members = configText(server.status);

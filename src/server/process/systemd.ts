@@ -45,7 +45,7 @@ os.read(0, 1)`;
 
 /**
  * Debian and Ubuntu always have Perl; Red Hat's systems have Python. Each script connects a socket,
- * sends it with its inode number over Node's channel (descriptor 3), and waits until its input ends.
+ * sends it with its inode number over Node's channel (descriptor 3), and ends with its input.
  */
 const scripts: readonly (readonly [string, readonly string[]])[] = [
   ['perl', ['-e', perlScript, String(sendmsgNumbers[process.arch] ?? 0)]],

@@ -13,7 +13,8 @@ const python = '/usr/bin/python3';
 const pythonLibraries = '/usr/lib/python3/dist-packages';
 
 const leftOut: LeftOut = {
-  'Quorate refuses reconfig': [
+  'they need a server with reconfig enabled': [
+    'test_client.py::TestReconfig::test_no_super_auth',
     'test_client.py::TestReconfig::test_add_remove_observer',
     'test_client.py::TestReconfig::test_bad_input',
   ],
