@@ -4,13 +4,14 @@
  * Administrator's Guide, "ZooKeeper Commands".
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
+import { formatZooKeeperId as idOf } from '../../base/lease-id.js';
 import { action, type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { Connection, Traffic } from './connection.js';
 import type { Connections } from './connections.js';
 import { configText, modeOf } from './members.js';
 import { opCode } from './requests.js';
+import type { ZooKeeperClient } from './zookeeper-ports.js';
 
 /** The version of ZooKeeper whose behaviour we follow. Clients choose features by it. */
 const zooKeeperVersion = '3.8.4';
@@ -51,6 +52,8 @@ type Figures = Readonly<Record<string, string | number>>;
 export interface Monitored {
   readonly connections: Connections;
   readonly status: ClusterStatus;
+  /** The address that has sent a four-letter word. ZooKeeper counts it as a connection. */
+  readonly asker?: string;
 }
 
 /** What monitoring asks of the front end. */
@@ -65,9 +68,12 @@ const reports: Readonly<Record<string, (server: Monitored) => string>> = {
   srvr: (server) => `Zookeeper version: ${versionOf(server)}\n${summary(server)}`,
   stat: (server) => {
     const clients = listOf(server, (connection) => ` ${briefly(connection)})\n`);
-    return `Zookeeper version: ${versionOf(server)}\nClients:\n${clients}\n${summary(server)}`;
+    return `Zookeeper version: ${versionOf(server)}\nClients:\n${clients}${askerLine(server)}\n${summary(server)}`;
   },
-  cons: (server) => `${listOf(server, (connection) => ` ${inFull(connection)})\n`)}\n`,
+  cons: (server) => {
+    const clients = listOf(server, (connection) => ` ${inFull(connection)})\n`);
+    return `${clients}${askerLine(server)}\n`;
+  },
   mntr: (server) => linesOf(figures(server), (name, value) => `zk_${name}\t${value}`),
   conf: (server) => {
     const members = configText(server.status);
@@ -113,7 +119,8 @@ const localReports: typeof reports = {
     const head = `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
     const origin = ({ client, session }: Connection): string =>
       `\tip: /${client.remoteAddress} sessionId: ${idOf(session)}\n`;
-    return `${head}${owners.join('')}Connections dump:\n${listOf(server, origin)}`;
+    const clients = `${listOf(server, origin)}\tip: /${server.asker} sessionId: ${idOf(0)}\n`;
+    return `${head}${owners.join('')}Connections dump:\n${clients}`;
   },
 };
 
@@ -127,16 +134,16 @@ export function needOfWord(word: string): Need | null {
 }
 
 /** The answer to a four-letter word. */
-export function answerWord(word: string, isOnThisHost: boolean, deps: MonitoringDeps): string {
+export function answerWord(word: string, client: ZooKeeperClient, deps: MonitoringDeps): string {
   if (word === 'ruok') return 'imok';
   if (word === 'isro') return deps.serving() === null ? 'ro' : 'rw';
   if (word === 'envi') {
     return `Environment:\n${linesOf(environment(deps), (name, value) => `${name}=${value}`)}`;
   }
-  const report = reports[word] ?? (isOnThisHost ? localReports[word] : undefined);
+  const report = reports[word] ?? (client.isOnThisHost ? localReports[word] : undefined);
   if (report === undefined) return `${word} is not executed because it is not in the whitelist.\n`;
   const server = deps.serving();
-  return server === null ? `${notServing}\n` : report(server);
+  return server === null ? `${notServing}\n` : report({ ...server, asker: client.remoteAddress });
 }
 
 /** The pages of the AdminServer, by path. */
@@ -183,7 +190,7 @@ function latencyOf({ received, timed, totalMillis, longestMillis }: Traffic) {
   };
 }
 
-function counts({ connections: { all, traffic }, status }: Monitored) {
+function counts({ connections: { all, traffic }, status, asker }: Monitored) {
   let outstanding = 0;
   for (const connection of all.values()) outstanding += connection.outstanding;
   return {
@@ -191,7 +198,7 @@ function counts({ connections: { all, traffic }, status }: Monitored) {
     ...latencyOf(traffic),
     packets_received: traffic.received,
     packets_sent: traffic.sent,
-    num_alive_connections: all.size,
+    num_alive_connections: all.size + (asker === undefined ? 0 : 1),
     outstanding_requests: outstanding,
   };
 }
@@ -278,6 +285,10 @@ function clientsOf(server: Monitored): object {
   return { connections, secure_connections: [] };
 }
 
+function askerLine({ asker }: Monitored): string {
+  return ` /${asker}[0](queued=0,recved=1,sent=0)\n`;
+}
+
 function briefly({ client, outstanding, traffic: { received, sent } }: Connection): string {
   return `/${client.remoteAddress}[1](queued=${outstanding},recved=${received},sent=${sent}`;
 }
@@ -309,8 +320,4 @@ function indented(lines: Iterable<string>): string {
 function inSnakeCase(all: Figures): Figures {
   const snake = (name: string): string => name.replace(/[A-Z]/g, '_$&').toLowerCase();
   return Object.fromEntries(Object.entries(all).map(([name, value]) => [snake(name), value]));
-}
-
-function idOf(id: LeaseId): string {
-  return `0x${BigInt.asUintN(64, BigInt(id)).toString(16)}`;
 }
