@@ -42,8 +42,8 @@ async function underLock(
 test('a command under a lock knows its token, and its exit code is passed on', async () => {
   const stage = new CommandStage();
   const file = join(folder, 'reported');
-  const reported = `const { QUORATE_FENCE, QUORATE_TOKEN } = process.env;
-    require('fs').writeFileSync(${JSON.stringify(file)}, QUORATE_FENCE + ' ' + QUORATE_TOKEN);`;
+  const reported = `const { QUORATE_FENCE_KEY, QUORATE_FENCE_TOKEN } = process.env;
+    require('fs').writeFileSync(${JSON.stringify(file)}, QUORATE_FENCE_KEY + ' ' + QUORATE_FENCE_TOKEN);`;
   assert.equal(await underLock(stage, script(reported, 'process.exit(7)')), [[], 7]);
   const [key = '', token = ''] = readFileSync(file, 'utf8').split(' ');
   assert.is(key, `lock/backup//${token.padStart(16, '0')}`);
@@ -118,18 +118,18 @@ test('what is written under a lost lock by the command line is refused', async (
   const stage = new CommandStage();
   assert.equal(heldFence(), {});
   const lock = await stage.client.lock('backup');
-  process.env['QUORATE_FENCE'] = lock.key;
-  process.env['QUORATE_TOKEN'] = String(lock.token);
+  process.env['QUORATE_FENCE_KEY'] = lock.key;
+  process.env['QUORATE_FENCE_TOKEN'] = String(lock.token);
   const put = () =>
     stage.run((context) => putKey(context, { key: Buffer.from('a'), value: Buffer.from('1') }, {}));
   try {
     assert.match((await put())[0] ?? '', /^revision /);
     await lock.release();
     assert.match((await put())[0] ?? '', /^error: .* nothing was written; stop this writer/);
-    process.env['QUORATE_TOKEN'] = 'seven';
-    assert.match((await put())[0] ?? '', /^error: QUORATE_FENCE is set/);
+    process.env['QUORATE_FENCE_TOKEN'] = 'seven';
+    assert.match((await put())[0] ?? '', /^error: QUORATE_FENCE_KEY is set/);
   } finally {
-    process.env['QUORATE_FENCE'] = '';
+    process.env['QUORATE_FENCE_KEY'] = '';
   }
 });
 

@@ -124,8 +124,8 @@ export function passable(words: readonly string[]): readonly string[] {
   throw new UsageError(`${what} is not UTF-8 and cannot be passed on: use a script`);
 }
 
-const keyName = 'QUORATE_FENCE';
-const tokenName = 'QUORATE_TOKEN';
+const keyName = 'QUORATE_FENCE_KEY';
+const tokenName = 'QUORATE_FENCE_TOKEN';
 
 /** Environment variables that pass `fence` to a command. */
 export function fenceEnvironment({ key, token }: Fence): Readonly<Record<string, string>> {
