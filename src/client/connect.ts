@@ -4,6 +4,7 @@
 
 import { QuorateError } from '../base/errors.js';
 import { Rng } from '../base/rng.js';
+import { readableMessage } from '../base/tls-errors.js';
 import { backgroundClock } from '../transport/api/node-clock.js';
 import type { ClientDialer } from '../transport/api/transport.js';
 import { createClientDialer } from '../transport/clients/client-dialer.js';
@@ -24,8 +25,8 @@ export type { Client };
 /**
  * Connects to a cluster through any of the given servers, or through a server of this process.
  * @throws QuorateError BAD_REQUEST if an option is wrong; NO_LEADER if no server answered within
- *   `timeoutMillis`; WRONG_CLUSTER if only another cluster did; UNAUTHENTICATED if the password is
- *   wrong. If aborted, the signal's reason.
+ *   `timeoutMillis`; WRONG_CLUSTER if only another cluster did; UNAUTHENTICATED if the password,
+ *   the secret or a certificate is wrong or missing. If aborted, the signal's reason.
  */
 export async function connect(options?: ConnectOptions): Promise<Client> {
   const { server, secret, user, password, token, tls, signal, ...settings } =
@@ -60,7 +61,8 @@ export async function connectWith(
   }
   const where = settings.targets.join(', ');
   const limit = `${settings.timeoutMillis / 1000} s`;
-  const error = core.link.unserved(`no server answered at ${where} within ${limit}`);
+  const error =
+    core.rejection ?? core.link.unserved(`no server answered at ${where} within ${limit}`);
   await core.end();
   throw signal?.aborted ? abortReason(signal) : error;
 }
@@ -77,7 +79,7 @@ function dialerWith(secret: string | undefined, tls: TlsOptions | undefined): Cl
   try {
     return createClientDialer({ secret: parsed, tls: tls ?? null }, { clock: backgroundClock });
   } catch (error) {
-    throw new QuorateError('BAD_REQUEST', `tls: ${(error as Error).message}`);
+    throw new QuorateError('BAD_REQUEST', `tls: ${readableMessage(error as Error)}`);
   }
 }
 

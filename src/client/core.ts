@@ -63,7 +63,9 @@ export class ClientCore {
   /** How many parts of the client keep the process alive. */
   #holds = 0;
   #ending: Promise<void> | null = null;
-  #firstOpening: (() => void) | null = null;
+  #firstOpening: ((isFound: boolean) => void) | null = null;
+  /** Why the servers did not let this client in at its start; null: they have not rejected it. */
+  rejection: QuorateError | null = null;
 
   constructor(settings: ClientSettings, deps: ClientDeps) {
     const { clock, dialer, rng } = deps;
@@ -78,6 +80,7 @@ export class ClientCore {
         opened: () => this.#opened(),
         closed: (isReplaced) => this.#closed(isReplaced),
         drained: () => this.session.drained(),
+        rejected: (error) => this.#rejected(error),
         isNeeded: () => this.#firstOpening !== null || this.#isBusy,
       },
     );
@@ -113,7 +116,7 @@ export class ClientCore {
       };
       const timer = this.clock.after(timeoutMillis, () => settle(false));
       const watch = signal && new AbortWatch(signal, () => settle(false));
-      this.#firstOpening = () => settle(true);
+      this.#firstOpening = settle;
       this.#awaited(true);
       if (signal?.aborted) settle(false);
       else this.link.open();
@@ -184,13 +187,20 @@ export class ClientCore {
   }
 
   #opened(): void {
-    this.#firstOpening?.();
+    this.#firstOpening?.(true);
     this.session.opened();
     this.requests.opened();
     this.follows.opened();
     this.watches.opened();
     this.#leaderFinder.opened();
     this.#tickSoon();
+  }
+
+  /** A client that was connected before goes on trying: an operator may be changing the secret. */
+  #rejected(error: QuorateError): void {
+    if (this.#firstOpening === null) return;
+    this.rejection = error;
+    this.#firstOpening(false);
   }
 
   #moved(move: ClusterMove): void {

@@ -496,3 +496,11 @@ export function isGrpc(headers: HeaderList): boolean {
   const isKnown = type === 'application/grpc' || type.startsWith('application/grpc+proto');
   return headerOf(headers, ':method') === 'POST' && isKnown;
 }
+
+/** Ends a call at once with PERMISSION_DENIED, whatever its method. */
+export function rejectCall(stream: Http2Stream, message: string): RequestReceiver {
+  const code = String(statusCode.permissionDenied);
+  const status = ['grpc-status', code, 'grpc-message', percentEncoded(message)];
+  stream.respond([...responseHeaders, ...status], true);
+  return { data: () => undefined, cancelled: () => undefined };
+}

@@ -18,6 +18,8 @@ export interface ClientPath {
   readonly certifiedName?: string | undefined;
   /** Nothing but a login can give it access, so it has none while authentication is off. */
   readonly needsLogin?: boolean;
+  /** Why it is not served, and what to do. It gets only this message. @default it is served */
+  readonly rejection?: string | undefined;
 }
 
 /** A call as its method sees it. `R` is the type of its response messages. */

@@ -422,6 +422,7 @@ export class Http2Connection {
     }
     const handle = new Http2Stream(this, this.#sender, out);
     stream.receiver = this.#owner.request(handle, headers.list, isLast);
+    if (this.#streams.has(id)) this.#hold(stream, streamCost + (stream.receiver.heldBytes ?? 0));
   }
 
   /** The response has been sent. */

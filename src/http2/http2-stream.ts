@@ -3,20 +3,22 @@
  */
 
 import type { HeaderList } from './hpack.js';
+import { errorCode } from './http2-error.js';
 import type { Http2Sender, OutgoingStream } from './http2-sender.js';
 
 /** What a stream needs of its connection. */
-interface Pausing {
+interface StreamControl {
   setPaused(id: number, isPaused: boolean): void;
+  reset(id: number, code: number): void;
 }
 
 /** See the head of the file. */
 export class Http2Stream {
-  readonly #connection: Pausing;
+  readonly #connection: StreamControl;
   readonly #sender: Http2Sender;
   readonly #out: OutgoingStream;
 
-  constructor(connection: Pausing, sender: Http2Sender, out: OutgoingStream) {
+  constructor(connection: StreamControl, sender: Http2Sender, out: OutgoingStream) {
     this.#connection = connection;
     this.#sender = sender;
     this.#out = out;
@@ -55,6 +57,11 @@ export class Http2Stream {
   /** Ends the response after its body. */
   end(trailers: HeaderList = []): void {
     this.#sender.end(this.#out, trailers);
+  }
+
+  /** Ends the response at once, as incomplete. */
+  reset(): void {
+    this.#connection.reset(this.#out.id, errorCode.internal);
   }
 
   /** While a stream is paused, the client may only send the rest of its window. */

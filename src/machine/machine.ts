@@ -110,7 +110,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly groups: Groups = new Groups(this);
   readonly idempotency: Idempotency = new Idempotency(this);
   readonly znodes: Znodes = new Znodes(this);
-  readonly auth: Auth = new Auth(this.leases, this.znodes.sessions, (name) => this.stored.of(name));
+  readonly auth: Auth = new Auth(this, (name) => this.stored.of(name));
   readonly stored: StoredBytes = new StoredBytes(this);
   readonly timed: readonly Timed[] = [this.groups, this.idempotency, this.znodes];
   readonly version = new VersionActive();

@@ -222,6 +222,9 @@ export interface ReplicaApi {
   onApplied(applied: (reply: Reply, entry: AppliedEntry) => void): () => void;
   /** Users and roles as this server has applied them; null while it is in no cluster. */
   readonly auth: AuthBook | null;
+  /** Whether `auth` may be older than the log that this server had at its start, or that it needs
+   * to join. */
+  readonly isAuthPending: boolean;
   /** Calls `changed` when they have changed, also by a snapshot, and before watches and follows get
    * what was applied later. @returns a function that ends this. */
   onAuthChanged(changed: () => void): () => void;

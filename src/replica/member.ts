@@ -48,6 +48,7 @@ import {
   type Refs,
   type RefusedRequest,
 } from './consensus/driver.js';
+import { PendingAuth } from './consensus/pending-auth.js';
 import { Reads } from './consensus/reads.js';
 import { type ForwardPort, Requests } from './consensus/requests.js';
 import type { DataFolder, OpenedLog } from './data-folder.js';
@@ -141,6 +142,7 @@ export class Member {
   readonly versions: VersionGate;
   readonly states: StateCheck;
   readonly quota: StateQuota;
+  readonly pendingAuth: PendingAuth;
   /** The membership policy in the applied log. */
   readonly policy: ActivePolicy;
   readonly #options: MemberOptions;
@@ -169,6 +171,7 @@ export class Member {
     this.machine = opened.snapshots.machine ?? new Machine(recovered.base);
     const { machine } = this;
     this.policy = new ActivePolicy(options.policy, () => machine.policy());
+    this.pendingAuth = new PendingAuth(place.joinIndex, { machine, store, recovered });
     const { configurationIndex: index, configuration } = recovered.base;
     const newest = recovered.configurations.at(-1) ?? { index, configuration };
     this.#newestConfiguration = newest.index;
@@ -219,6 +222,7 @@ export class Member {
       this.alarm,
       this.versions,
       this.#applier,
+      this.pendingAuth,
       this.states,
       this.quota,
       this.snapshots,

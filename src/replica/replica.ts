@@ -519,6 +519,10 @@ export class Replica implements ReplicaApi, UsageSource {
     return this.#member?.machine.auth ?? null;
   }
 
+  get isAuthPending(): boolean {
+    return this.#member?.pendingAuth.isPending === true;
+  }
+
   get znodes(): ReplicaApi['znodes'] {
     return this.#member?.machine.znodes ?? null;
   }

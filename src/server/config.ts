@@ -83,6 +83,8 @@ export interface ServerConfig {
   /** Use certificates of the cluster's own authority, in place of these three files. It needs a
    * secret. @default false */
   readonly tls: boolean;
+  /** With `tls`, a password does not replace a client's certificate. @default false */
+  readonly requireClientCert: boolean;
   /** Without other certificates, use one that clients cannot verify. @default false */
   readonly autoTls: boolean;
   /** The common name in a client's certificate is its user. @default true */
@@ -268,6 +270,7 @@ const settings: readonly Setting[] = [
   { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'trustedCaFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
   { name: 'tls', fallback: false, read: yesOrNo },
+  { name: 'requireClientCert', fallback: false, read: yesOrNo },
   { name: 'autoTls', fallback: false, read: yesOrNo },
   { name: 'certUsers', fallback: true, read: yesOrNo },
   { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
@@ -389,6 +392,20 @@ function readFile({ flags, environment }: ConfigSources, faults: string[]): RawC
   }
 }
 
+/** Errors in combinations of the settings for TLS. */
+function validateTls(config: ServerConfig): string[] {
+  const errors: string[] = [];
+  const { tls, certFile, keyFile, trustedCaFile } = config;
+  if ((certFile ?? keyFile ?? trustedCaFile) !== null && (certFile === null || keyFile === null)) {
+    errors.push('TLS needs both cert-file and key-file');
+  }
+  if (tls && certFile !== null) errors.push('use either tls or cert-file');
+  if (config.requireClientCert && !tls && trustedCaFile === null) {
+    errors.push('require-client-cert needs tls or trusted-ca-file');
+  }
+  return errors;
+}
+
 /** Faults in combinations of settings. */
 function crossFaults(config: ServerConfig): string[] {
   const faults: string[] = [];
@@ -412,11 +429,7 @@ function crossFaults(config: ServerConfig): string[] {
   if ((config.backupEvery === null) !== (config.backupDir === null)) {
     faults.push('backups need both backup-every (such as 6h) and backup-dir');
   }
-  const { certFile, keyFile, trustedCaFile } = config;
-  if ((certFile ?? keyFile ?? trustedCaFile) !== null && (certFile === null || keyFile === null)) {
-    faults.push('TLS needs both cert-file and key-file');
-  }
-  if (config.tls && certFile !== null) faults.push('use either tls or cert-file');
+  faults.push(...validateTls(config));
   if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
     faults.push('zookeeper-timeout-max is below zookeeper-timeout-min');
   }

@@ -57,5 +57,6 @@ export async function certificatesOf(config: ServerConfig, log: Log): Promise<Ce
     const todo = 'create one with quorate secret new FILE, and give it with --secret-file';
     throw new QuorateError('BAD_REQUEST', `tls needs a secret: ${todo}`);
   }
-  return ownCertificates({ secret, hostNames: hostNamesOf(config), namesAreUsers }, nodeClock);
+  const own = ownCertificates({ secret, hostNames: hostNamesOf(config), namesAreUsers }, nodeClock);
+  return { ...own, isClientCertOptional: !config.requireClientCert };
 }

@@ -290,7 +290,7 @@ class RunningServer implements ServerRun {
           this.#fronts.http.count(socket);
           this.#fronts.grpc.accept(socket, client);
         },
-        hasUsers: () => this.#replica.auth?.state.tokenKey != null,
+        hasUsers: () => this.#fronts.grpc.gate?.mayHaveUsers ?? true,
         zooKeeper: {
           isOpen: this.#config.zookeeperOpen,
           accept: (socket, client) => {

@@ -63,19 +63,20 @@ export function adminServerOf(
   { pages }: Pick<ZooKeeperFront, 'pages'>,
   { gate }: Pick<Backend, 'gate'>,
 ): Api {
-  // With authorities, a client of HTTP has already shown its certificate.
+  // With authorities, a client of HTTP has shown its certificate, or must log in.
   const servesAll = config.zookeeperOpen || config.tls || config.trustedCaFile !== null;
   const isClosed = () => config.secret !== null || gate.hasUsers;
   const error = "only clients on the server's machine are served: see zookeeper-open";
   const guarded = Object.entries(pages).map(([path, page]) => {
     const word = path.slice('/commands/'.length);
-    const need = needOfWord(word);
     const answer = (_: unknown, client: ClientPath, token: Credentials['token']): Page => {
       if (!servesAll && !client.isOnThisHost && isClosed()) return { status: 403, body: { error } };
-      const pass = new Pass(gate, 'zookeeper', { client, token });
+      const mustLogIn = client.needsLogin === true && !config.zookeeperOpen;
+      const need = needOfWord(word) ?? (mustLogIn ? [] : null);
+      const credentials = { client: { ...client, needsLogin: mustLogIn }, token };
+      const pass = new Pass(gate, 'zookeeper', credentials);
       const denial =
         need &&
-        gate.hasUsers &&
         gate.decide(
           pass,
           word,

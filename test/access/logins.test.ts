@@ -3,9 +3,11 @@
  * open when a permission ends must end too.
  */
 
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { get } from 'node:https';
 import { connect as connectTls } from 'node:tls';
+import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
@@ -261,7 +263,35 @@ test('a certificate is the same user on every interface, until it expires', () =
     assert.is(await allowed('bob', 3_600_000), 'false,false,false,false');
     assert.is(await allowed('ann', -60_000), 'false,false,false,false');
     const plain = library(stage, { user: 'root', password, timeoutMillis: 300 });
-    assert.is(await outcome(plain), 'NO_LEADER', 'a password does not replace the certificate');
+    assert.is(await outcome(plain), 'UNAUTHENTICATED', 'a password needs a verified server');
+  }));
+
+test('a session of ZooKeeper loses its connection and its nodes with its permission', () =>
+  withStage({ zookeeperTimeoutMin: 2000 }, async (stage) => {
+    await stage.addUser('ann', [may('znodes', '/a')]);
+    const root = await stage.zooKeeper(`root:${password}`);
+    const hello = { timeoutMillis: 3000 };
+    const ann = await ZkClient.connect(stage.address, hello);
+    void ann.call({ op: 'auth', scheme: 'digest', data: `ann:${password}` });
+    assert.is((await ann.call({ op: 'create', path: '/a', flags: 1 })).error, 0);
+    await root.call({ op: 'exists', path: '/a', watch: true });
+    const deleted = new Promise((resolve) => {
+      root.onEvent = resolve;
+    });
+    await revoke(stage, 'znodes', '/a');
+    assert.is((await ann.call({ op: 'ping' })).error, -4);
+    assert.is((await ZkClient.connect(stage.address, { session: ann.session })).session, null);
+    assert.equal(await deleted, { type: 'deleted', path: '/a' });
+  }));
+
+test('a command under a lock has both its login and its fence', () =>
+  withStage({}, async (stage) => {
+    const quorate = [process.execPath, 'bin/quorate.js'];
+    const login = { QUORATE_TARGETS: stage.address, QUORATE_TOKEN: await stage.token('root') };
+    const put = [...quorate, 'put', 'a', '1', '--timeout', '60s'];
+    const lock = ['bin/quorate.js', 'lock', 'x', '--timeout', '60s', '--', ...put];
+    await promisify(execFile)(process.execPath, lock, { env: { ...process.env, ...login } });
+    assert.ok(await stage.operator.get('a'));
   }));
 
 test.run();

@@ -23,6 +23,7 @@ import { MessageType } from '../../src/grpc/protobuf.js';
 import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
+import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, text } from '../machine/fixtures.js';
 
 const ttlMillis = 10_000;
@@ -101,7 +102,7 @@ test('a server that has just started does not take authentication for off', () =
   assert.is(admitted(cluster.server()), 'UNAUTHENTICATED');
 });
 
-test('a server that has just started passes on no native change unchecked', () => {
+test('a server that has just started passes on no native change unchecked, and no read', () => {
   const cluster = new Cluster();
   cluster.log.push(enable);
   const request = { type: 'command', id: 1, command: new Uint8Array(0) } as const;
@@ -110,6 +111,7 @@ test('a server that has just started passes on no native change unchecked', () =
     [request, { op: 'changeAuth', tag: null, change: grant }],
     [request, { op: 'changeAuth', tag, change: grant }],
     [{ type: 'setPolicy', id: 1, text: 'voters=1' }, null],
+    [{ type: 'tail', id: 1, stream: 's', consistency: 'stale' }, null],
   ];
   for (const change of changes) {
     const access = new NativeAccess(cluster.server(), { certifiedName: 'ann' });
@@ -117,6 +119,24 @@ test('a server that has just started passes on no native change unchecked', () =
     assert.ok(access.mayBegin({ type: 'status', id: 2 }, null));
     assert.ok(new NativeAccess(cluster.server(), { isRoot: true }).mayBegin(...change));
   }
+});
+
+test('a server that is cut off while authentication is turned on passes on nothing unchecked', () => {
+  const gate = new Cluster().server();
+  gate.local.start();
+  const sent: string[] = [];
+  Object.assign(gate.replica, {
+    state: { callerOf: () => null },
+    execute: (bytes: Uint8Array) => sent.push(decodeCommand(bytes).op),
+  });
+  const access = new NativeAccess(gate, {});
+  assert.not.ok(access.mayBegin({ type: 'setPolicy', id: 1, text: 'voters=1' }, null));
+  // The session of a client with the secret, and none.
+  for (const tag of [{ session: 1, sequence: 1, acknowledgedBelow: 1 }, null]) {
+    const command = { op: 'changeAuth', tag, change: grant } as const;
+    access.execute(command, encodeCommand(command), () => undefined);
+  }
+  assert.equal(sent, ['registerCaller']);
 });
 
 test('a server that is behind accepts a new token and a new permission', () => {

@@ -14,10 +14,12 @@ import {
   type NameRange,
   named,
   type Permission,
+  toUseLease,
 } from '../../src/machine/commands/auth-commands.js';
 import type { Order } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { KeyRange } from '../../src/machine/commands/key-commands.js';
+import type { ZnodeRequest } from '../../src/machine/commands/znode-commands.js';
 import { isWithin, SpanSet, spanOf } from '../../src/machine/keys/key-span.js';
 import type { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
@@ -297,6 +299,54 @@ test('the keys of a lease are checked once, however many puts of a transaction n
   const success = [put('a', 1), put('b', 2), put('c', 1), put('d', 2)];
   bench.session(bench.ann)({ op: 'txn', compares: [], success, failure: [] });
   assert.equal(asked, [1, 2]);
+});
+
+test('a session of ZooKeeper is not continued once its user may not have its ephemeral node', () => {
+  const permission = { access: 'write', ...named('znodes', '/a') } as const;
+  const rows: readonly (readonly [AuthChange, isRevoked: boolean, hasLoggedIn?: boolean])[] = [
+    [{ kind: 'addRole', role: 'other' }, false],
+    [{ kind: 'addRole', role: 'other' }, true, false],
+    [{ kind: 'revokePermission', role: 'app', range: permission }, true],
+    [{ kind: 'revokeRole', user: 'ann', role: 'app' }, true],
+    [{ kind: 'setPassword', user: 'ann', hash: '' }, true],
+    [{ kind: 'deleteUser', user: 'ann' }, true],
+  ];
+  for (const [change, isRevoked, hasLoggedIn = true] of rows) {
+    const users = new Users(permission);
+    const { sessions } = users.machine.znodes;
+    const write = (attachment: number, sequence: number, request: ZnodeRequest): void => {
+      const [session = 0] = sessions.keys();
+      const writes = [{ session, attachment, sequence, request }];
+      users.apply({ op: 'writeZnodes', tag: null, isFull: false, writes });
+    };
+    const asked = { password: new Uint8Array(16), timeoutMillis: 4000, lastZxid: 0 };
+    const connect = { op: 'connect', ...asked, identities: [] } as const;
+    const acl = [{ permissions: 31, scheme: 'world', id: 'anyone' }];
+    write(1, 0, connect);
+    write(1, 1, { op: 'auth', identities: [], ...(hasLoggedIn && { caller: users.ann }) });
+    write(1, 2, { op: 'create', path: '/a', data: null, acl, mode: 1, ttlMillis: 0 });
+    // This connection has not logged in yet.
+    write(2, 0, connect);
+    users.enable().change(change);
+    write(3, 0, connect);
+    const [[id, { attachment }] = [0, { attachment: 0 }]] = sessions;
+    assert.is(attachment, isRevoked ? 2 : 3, change.kind);
+    assert.is(restored(users.machine).znodes.isRevoked(id), isRevoked, change.kind);
+  }
+});
+
+test('a lease that holds records needs the permissions of their consumer', () => {
+  const toGroup = { access: 'write', ...named('groups', 'g') } as const;
+  const users = new Users({ access: 'readWrite', ...named('streams', 's') }, toGroup).enable();
+  const mayRenew = () => users.machine.auth.denial(users.ann, [toUseLease(7)]) === null;
+  const asAnn = users.session(users.ann);
+  const nothing = { acknowledged: [], returned: [], retries: [], trims: false };
+  asAnn({ op: 'grantLease', lease: 7, ttlMillis: 5000 });
+  asAnn({ op: 'append', stream: 's', records: [text('job')] });
+  asAnn({ op: 'consume', stream: 's', group: 'g', lease: 7, createAt: 1, limit: 1, ...nothing });
+  assert.ok(mayRenew());
+  users.change({ kind: 'revokePermission', role: 'app', range: toGroup });
+  assert.not.ok(mayRenew());
 });
 
 test.run();

@@ -18,6 +18,7 @@ const atServer = (test: string) => ({ file: 'etcd/auth.test.ts', test });
 const inTable = { file: 'access/table.test.ts', test: 'exactly those' };
 const ofLogins = (test: string) => ({ file: 'access/logins.test.ts', test });
 const inWorlds = { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' };
+const afterRestart = { file: 'access/restart.test.ts', test: 'restarts alone' };
 const ofPasswords = (test: string) => ({ file: 'server/passwords.test.ts', test });
 
 const rows: readonly Omit<Mutant, 'traps'>[] = [
@@ -256,10 +257,74 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'auth-native-free-after-start',
     file: native,
-    from: 'return !isChange || this.isRoot || this.#gate.local.hasCaughtUp;',
-    to: 'return true;',
-    killer: atGate('no native change unchecked'),
-    why: 'anyone makes itself root at a server that has just started',
+    from: 'if (!isAboutServers && !this.#gate.local.hasCaughtUp) return false;',
+    to: '',
+    killer: inWorlds,
+    why: 'a server that has just started shows its snapshot to users who have lost their access',
+  },
+  {
+    name: 'auth-native-unchecked-while-off',
+    file: native,
+    from: 'if (this.isRoot) return replica.execute(bytes, answer);',
+    to: 'if (this.isRoot || !this.#gate.hasUsers) return replica.execute(bytes, answer);',
+    killer: atGate('is cut off while'),
+    why: 'anyone makes itself root at a server that has not learned that authentication is on',
+  },
+  {
+    name: 'auth-log-after-snapshot-ignored',
+    file: gate,
+    from: 'if (!this.#gate.knowsPermissions) return permissionsUnknown;',
+    to: '',
+    killer: afterRestart,
+    why: 'a restart opens the metrics and the reports again',
+  },
+  {
+    name: 'auth-read-only-after-start',
+    file: 'src/front/zookeeper/access.ts',
+    from: 'return !this.#gate.local.hasCaughtUp;',
+    to: 'return this.#gate.hasUsers && !this.#gate.local.hasCaughtUp;',
+    killer: afterRestart,
+    why: 'a restarted server shows anyone the znodes from before authentication was on',
+  },
+  {
+    name: 'auth-revoked-session-stays',
+    file: 'src/front/zookeeper/connections.ts',
+    from: 'book.isRevoked(one.session)',
+    to: 'false',
+    killer: inWorlds,
+    why: 'a user keeps its ephemeral nodes, and so its locks, without the permission',
+  },
+  {
+    name: 'auth-revoked-session-resumed',
+    file: 'src/machine/znodes/znodes.ts',
+    from: 'this.isRevoked(id) ? zkError.noAuth : zkError.none',
+    to: 'zkError.none',
+    killer: inWorlds,
+    why: 'a user keeps its ephemeral nodes by connecting again and again',
+  },
+  {
+    name: 'auth-consumer-keeps-records',
+    file: auth,
+    from: 'groups.heldBy(lease).flatMap(toConsume)',
+    to: '[]',
+    killer: inMachine('a lease that holds records'),
+    why: 'a consumer without its permission keeps records from all others',
+  },
+  {
+    name: 'auth-resumed-tls-certified',
+    file: 'src/transport/clients/http-access.ts',
+    from: 'hasCertificate && socket.authorized;',
+    to: 'usesTls && socket.authorized;',
+    killer: { file: 'access/tls-logins.test.ts', test: 'a resumed session' },
+    why: 'a client gets in without a certificate on its second connection',
+  },
+  {
+    name: 'auth-zookeeper-stranger-served',
+    file: 'src/front/zookeeper/access.ts',
+    from: 'this.#needsLogin && !beforeLogin.has(operation)',
+    to: 'false',
+    killer: { file: 'access/tls-logins.test.ts', test: 'nothing else does' },
+    why: 'a client with neither a certificate nor a password writes to the log',
   },
   {
     name: 'auth-native-reader-stays',

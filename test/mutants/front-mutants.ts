@@ -177,9 +177,9 @@ export const frontMutants: readonly Mutant[] = [
     name: 'certificate-not-needed',
     traps: [],
     file: 'src/transport/clients/http-access.ts',
-    from: 'rejectUnauthorized: true',
+    from: 'rejectUnauthorized: certificates.isClientCertOptional !== true',
     to: 'rejectUnauthorized: false',
-    killer: { file: 'server/tls.test.ts', test: 'only their clients are served' },
-    why: 'anyone can read and write',
+    killer: { file: 'access/tls-logins.test.ts', test: 'can require a certificate' },
+    why: 'a password is enough where the operator requires a certificate',
   },
 ];

@@ -61,6 +61,7 @@ test('nothing said gives the defaults', () => {
     keyFile: null,
     trustedCaFile: null,
     tls: false,
+    requireClientCert: false,
     autoTls: false,
     certUsers: true,
     tokenTtl: 300_000,

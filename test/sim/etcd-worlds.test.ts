@@ -69,6 +69,7 @@ test('clients of etcd get what they are promised, while servers fail', async () 
     'etcd watch lost its permission',
     'native reader lost its permission',
     'zookeeper guest denied',
+    'zookeeper guest disconnected',
     'session command repeated',
     'lease expired',
   ] as const;

@@ -5,6 +5,8 @@
  *
  * What must hold: the guest sees no state from a time at which it had no access. A call is denied
  * only if the guest had no access at some time during the call. The model checks the writes.
+ * A server never goes by permissions from before its start. A session with an ephemeral node is not
+ * served, and so not kept alive, without its permission.
  */
 
 import type { QuorateError } from '../../src/base/errors.js';
@@ -13,8 +15,9 @@ import { Client } from '../../src/client/client.js';
 import { ClientCore } from '../../src/client/core.js';
 import { settleOptions } from '../../src/client/options.js';
 import { named } from '../../src/machine/commands/auth-commands.js';
+import { prefixed } from '../../src/machine/commands/built-commands.js';
 import type { Index } from '../../src/raft/types.js';
-import { ZkClient } from '../zookeeper/zk-client.js';
+import { type Session, ZkClient } from '../zookeeper/zk-client.js';
 import { type Guarded, guest } from './auth-model.js';
 import { simDialer } from './sim-dialer.js';
 import type { SimProcess } from './sim-process.js';
@@ -42,6 +45,11 @@ export class GuestWork {
   #clients: { readonly operator: Client; readonly guest: Client } | null = null;
   readonly #reading = new Set<Guarded>();
   #zooKeeper: ZkClient | 'dialling' | null = null;
+  /** The session that has an ephemeral node; null: there is none. */
+  #holder: Session | null = null;
+  /** The runs of servers, and the last committed entry, as of the last step. */
+  readonly #runs = new WeakSet<object>();
+  #lastCommit = 0;
   #open = 0;
   #texts = 0;
 
@@ -54,10 +62,13 @@ export class GuestWork {
 
   /** The next step of both. */
   step(): void {
-    if (!this.#world.checkers.model.auth.facts.has('on') || this.#open >= openMax) return;
+    const started = this.#startedServers();
+    if (!this.#world.checkers.model.auth.facts.has('on')) return;
     // A client without the id could take a server of another cluster for its own.
     const { clusterId } = this.#world.clients.find((one) => one.clusterId !== null) ?? {};
     if (clusterId == null) return;
+    for (const [address, since] of started) this.#visitStarted(address, since, clusterId);
+    if (this.#open >= openMax) return;
     this.#clients ??= {
       operator: this.#client(this.#processes[0], clusterId),
       guest: this.#client(this.#processes[1], clusterId),
@@ -75,10 +86,36 @@ export class GuestWork {
     }
   }
 
-  #client(process: SimProcess, clusterId: string): Client {
+  /** The addresses of the servers that have started since the last step, each with the last entry
+   * that was committed at that step. */
+  #startedServers(): readonly (readonly [string, Index])[] {
+    const since = this.#lastCommit;
+    this.#lastCommit = this.#world.checkers.commits.commitMax;
+    return this.#world.hosts.flatMap(({ address, server }) => {
+      if (server?.replica == null || this.#runs.has(server)) return [];
+      this.#runs.add(server);
+      return [[address, since] as const];
+    });
+  }
+
+  /** A new client has seen nothing, so it accepts any state of the server. */
+  #visitStarted(address: string, since: Index, clusterId: string): void {
+    const client = this.#client(this.#processes[1], clusterId, [address]);
+    const read = client.range(name, { consistency: 'stale', timeoutMillis: 1000 });
+    const done = (): void => {
+      if (client.address !== address) return;
+      this.#was(true, 'keys', 'read at a server that had just started', [since, forEver]);
+    };
+    this.#when(
+      read.finally(() => void client.close()),
+      done,
+    );
+  }
+
+  #client(process: SimProcess, clusterId: string, targets = this.#world.addresses()): Client {
     const { network, swarm } = this.#world;
     const { timeoutMillis, preferLeader } = swarm.workload;
-    const cluster = { targets: this.#world.addresses(), clusterId };
+    const cluster = { targets, clusterId };
     const settings = settleOptions({ ...cluster, timeoutMillis, preferLeader });
     const dialer = simDialer({ host: this.#host, process }, network, 1 << 20);
     return new Client(new ClientCore(settings, { dialer, clock: process, rng: this.#rng }));
@@ -88,7 +125,7 @@ export class GuestWork {
     if (this.#rng.below(changesEvery) > 0) {
       return this.#when(operator.append(this.#text(), { stream: name }));
     }
-    const range = this.#rng.below(2) === 0 ? named('streams', name) : named('znodes', path);
+    const range = this.#rng.below(2) === 0 ? named('streams', name) : prefixed('znodes', path);
     const has = this.#world.checkers.model.auth.facts.has(`permission ${range.space}`);
     const permission = { access: 'readWrite', ...range } as const;
     const change = has
@@ -161,8 +198,20 @@ export class GuestWork {
       checkers.model.indexOfZxid(zxid + 1) || forEver,
     ];
     if (this.#rng.below(3) === 0) link.send({ op: 'setData', path, data: this.#text() }, () => {});
+    const { session } = link;
+    const isHolder = this.#holder?.id === session.id;
+    if (!isHolder && this.#rng.below(8) === 0) {
+      const data = this.#text();
+      link.send({ op: 'create', path: `${path}-${this.#texts}`, data, flags: 1 }, ({ error }) => {
+        if (error === 0) this.#holder = session;
+      });
+    }
     link.send({ op: 'addWatch', path }, ({ error, zxid }) => {
       if (error === -4) return;
+      if (isHolder) {
+        const [first] = statesOf(zxid);
+        checkers.check(() => this.#was(true, 'znodes', 'kept its session', [first, forEver]));
+      }
       if (error !== 0) marks.hit('zookeeper guest denied');
       checkers.check(() =>
         this.#was(error === 0, 'znodes', `got ${error} at ${zxid}`, statesOf(zxid)),
@@ -173,19 +222,22 @@ export class GuestWork {
     });
   }
 
-  /** Each connection has a new session. The old one expires. */
+  /** Half of the connections continue the session with the ephemeral node. Others expire. */
   #dial(): void {
-    const { network } = this.#world;
+    const { network, checkers, marks } = this.#world;
     const addresses = this.#world.addresses();
     const address = addresses[this.#rng.below(addresses.length)] as string;
     const party = { host: this.#host, process: this.#processes[1] };
     this.#zooKeeper = 'dialling';
     network.dial(party, address, 'zookeeper', 1000, (end) => {
-      const link = end && new ZkClient(new SimSocket(end, network), { timeoutMillis: 4000 });
+      const hello = { timeoutMillis: 4000, session: this.#rng.below(2) ? this.#holder : null };
+      const link = end && new ZkClient(new SimSocket(end, network), hello);
       this.#zooKeeper = link;
       if (link === null) return;
       party.process.after(5000, () => link.close());
       link.onClose = () => {
+        const isRevoked = checkers.model.znodes.isRevoked(Number(link.session?.id ?? 0));
+        if (isRevoked) marks.hit('zookeeper guest disconnected');
         this.#zooKeeper = null;
       };
     });

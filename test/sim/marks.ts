@@ -113,6 +113,7 @@ export const markNames = [
   'etcd watch lost its permission',
   'native reader lost its permission',
   'zookeeper guest denied',
+  'zookeeper guest disconnected',
 ] as const;
 
 /** The name of a mark. */

@@ -104,6 +104,12 @@ export class ZnodeModel {
     }
   }
 
+  /** Whether a session is the guest's, and has an ephemeral node that it may not have. */
+  isRevoked(id: LeaseId): boolean {
+    if (this.sessions.get(id)?.isGuest !== true || this.#auth.admitsGuest('znodes')) return false;
+    return [...this.changes.keys()].some((path) => this.at(path)?.owner === id);
+  }
+
   /** A lease has ended. */
   release(lease: LeaseId): void {
     if (!this.sessions.delete(lease)) return;
@@ -122,7 +128,7 @@ export class ZnodeModel {
       const session = { attachment, sequence: 0, isGuest, password, timeoutMillis };
       this.sessions.set(this.#leases.grantUnused(index, timeoutMillis), session);
       this.zxid += 1;
-    } else if (known?.password === password) {
+    } else if (known?.password === password && !this.isRevoked(id)) {
       Object.assign(known, { attachment, sequence: 0 });
       this.#leases.renew(id);
     }

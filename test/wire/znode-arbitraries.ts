@@ -81,6 +81,7 @@ export const znodeRow: fc.Arbitrary<ZnodeRow> = fc.oneof(
     ...connection,
     identities,
     caller,
+    owner: caller,
   }),
   fc.record({ kind: is('znodeAcl'), entries: acl }),
   fc.record({

@@ -102,6 +102,7 @@ export class StageServer {
     );
     const replica: Partial<ReplicaApi> = {
       isStateFull: false,
+      readKeys: (_op, _consistency, answer) => answer({ ok: true, value: {} as never }),
       onAuthChanged: () => () => undefined,
       execute: (bytes, answer) => clock.afterTurn(() => this.#execute(bytes, answer)),
       whenApplied: (index, answer) => {
@@ -116,6 +117,7 @@ export class StageServer {
     Object.defineProperty(replica, 'znodes', { get: () => this.machine.znodes });
     Object.defineProperty(replica, 'auth', { get: () => this.machine.auth });
     const gate = testGate(replica as ReplicaApi, clock);
+    gate().local.start();
     this.front.serve(replica as ReplicaApi);
   }
 

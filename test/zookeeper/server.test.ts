@@ -168,9 +168,10 @@ test('a server that is not open asks other machines for the proof that it can ch
   ];
   const served = (certificates: typeof own | null, hasSecret: boolean): string => {
     const clients = {
-      here: { isOnThisHost: true, usesTls: false },
-      plain: { isOnThisHost: false, usesTls: false },
-      tls: { isOnThisHost: false, usesTls: true },
+      here: { isOnThisHost: true, usesTls: false, isCertified: false },
+      plain: { isOnThisHost: false, usesTls: false, isCertified: false },
+      tls: { isOnThisHost: false, usesTls: true, isCertified: false },
+      certified: { isOnThisHost: false, usesTls: true, isCertified: true },
     };
     const all = Object.entries(clients);
     const kept = all.filter(([, client]) => !zooKeeperFault(client, certificates, hasSecret));
@@ -178,9 +179,9 @@ test('a server that is not open asks other machines for the proof that it can ch
   };
   assert.equal(
     [served(null, false), served(own, false), served(null, true), served(own, true)],
-    ['here plain tls', 'here tls', 'here', 'here'],
+    ['here plain tls certified', 'here tls certified', 'here', 'here'],
   );
-  assert.equal([served(trusting, false), served(trusting, true)], ['tls', 'tls']);
+  assert.equal([served(trusting, false), served(trusting, true)], ['certified', 'certified']);
 });
 
 test('with users, the AdminServer serves other machines only if they need no login', () => {

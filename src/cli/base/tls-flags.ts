@@ -4,6 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs';
+import { readableMessage } from '../../base/tls-errors.js';
 import { defined } from './arguments.js';
 import { UsageError } from './faults.js';
 
@@ -23,6 +24,6 @@ export async function tlsOf({ cacert, cert, key }: TlsFlags) {
     createSecureContext(tls);
     return tls;
   } catch (error) {
-    throw new UsageError(`check --cacert, --cert and --key: ${(error as Error).message}`);
+    throw new UsageError(`check --cacert, --cert and --key: ${readableMessage(error as Error)}`);
   }
 }

@@ -69,6 +69,7 @@ export function addStart(program: Command, ending: Ending): void {
 function addSecurityOptions(start: Command): void {
   start
     .option('--tls', "use TLS with the cluster's own certificates (quorate cert new)")
+    .option('--require-client-cert', 'with --tls, accept no password without a certificate')
     .option('--auto-tls', 'use TLS with a certificate that clients cannot verify')
     .option('--cert-file <file>', 'certificate for TLS, for all clients')
     .option('--key-file <file>', 'private key of this certificate')

@@ -1,6 +1,6 @@
 /**
- * `quorate cert new`: makes a client certificate for a cluster that was started with `--tls`. It
- * needs the secret, and no server.
+ * `quorate cert`: makes client certificates for a cluster that was started with `--tls`, and shows
+ * its authority. It needs the secret, and no server.
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
@@ -13,9 +13,8 @@ const daysMax = 36_500;
 
 /** Adds the command. */
 export function addCert(program: Command): void {
-  program
-    .command('cert')
-    .description('create client certificates for servers with --tls')
+  const cert = program.command('cert').description('create certificates for servers with --tls');
+  cert
     .command('new')
     .argument('<name>', 'name of the user', readUser)
     .description('write NAME.crt, NAME.key and NAME-ca.crt')
@@ -25,9 +24,7 @@ export function addCert(program: Command): void {
     .action(
       async (name: string, { days, dir }: { days: number; dir: string }, command: Command) => {
         const options = command.optsWithGlobals<GlobalOptions>();
-        const { secret } = await secretOf(options);
-        if (secret === undefined)
-          throw new UsageError('give the secret of the cluster: --secret-file');
+        const secret = await requiredSecret(options);
         if (days > daysMax) throw new UsageError(`--days is at most ${daysMax}`);
         const { writeClientFiles } = await import('../../server/auth/own-certificates.js');
         const files = writeClientFiles(secret, { name, folder: dir, days });
@@ -37,6 +34,24 @@ export function addCert(program: Command): void {
         print('quorate takes the same files with --tls-ca, --tls-cert and --tls-key');
       },
     );
+  cert
+    .command('ca')
+    .description('print the CA file, with which users with a password verify the servers')
+    .addHelpText('after', examples('cert ca --secret-file secret.key > ca.crt'))
+    .action(async (_options: object, command: Command) => {
+      const options = command.optsWithGlobals<GlobalOptions>();
+      const secret = await requiredSecret(options);
+      const { authorityFile } = await import('../../server/auth/own-certificates.js');
+      const ca = authorityFile(secret);
+      if (options.json === true) printJson({ ca });
+      else print(ca.trimEnd());
+    });
+}
+
+async function requiredSecret(options: GlobalOptions): Promise<string> {
+  const { secret } = await secretOf(options);
+  if (secret === undefined) throw new UsageError('give the secret of the cluster: --secret-file');
+  return secret;
 }
 
 /** The name is also part of the names of files. */

@@ -7,6 +7,7 @@ import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
+import { readableMessage } from '../../base/tls-errors.js';
 import { JuteReader, JuteWriter } from '../../front/zookeeper/jute.js';
 import { opCode } from '../../front/zookeeper/requests.js';
 import { zkError } from '../../machine/commands/znode-commands.js';
@@ -73,7 +74,7 @@ export class ZooKeeperClient {
     this.ended = new Promise((_, reject) => {
       let reason = 'it has closed the connection';
       this.#socket.on('error', (error) => {
-        reason = error.message;
+        reason = readableMessage(error);
       });
       this.#socket.on('close', () => {
         clearInterval(this.#pinging);

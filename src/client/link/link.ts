@@ -53,6 +53,8 @@ export interface LinkHandlers {
   closed(isReplaced: boolean): void;
   /** The stream accepts requests again after its queue was full. */
   drained(): void;
+  /** See `SearchDeps`. */
+  rejected(error: QuorateError): void;
   /** Whether anything is open that needs a stream. */
   isNeeded(): boolean;
 }
@@ -118,6 +120,7 @@ export class Link {
         if (isKnown && this.#trouble !== '' && trouble.includes('connection refused')) return;
         this.#trouble = trouble;
       },
+      rejected: (error) => handlers.rejected(error),
       isNeeded: () => handlers.isNeeded(),
     });
   }
@@ -307,6 +310,9 @@ export class Link {
   /** The welcome that a stream begins with, or why the client cannot use the server. */
   #validate([first = nothing]: readonly Uint8Array[], address: string): Welcome | Error {
     const welcome = readReply(first);
+    if (welcome?.type === 'refused') {
+      return new QuorateError(welcome.error.code, `${address}: ${welcome.error.message}`);
+    }
     if (welcome?.type !== 'welcome') return new Error('it answers, but not as a Quorate server');
     if (this.#ended) return new Error('the client is closed');
     return this.#binding.error(address, welcome) ?? welcome;

@@ -36,6 +36,8 @@ export interface SearchDeps {
   reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void>;
   /** Called with what went wrong. After a timeout the server may still answer. */
   failed(address: string, error: unknown): void;
+  /** Every given server has failed, and this one has rejected the client's secret or certificate. */
+  rejected?(error: QuorateError): void;
   isNeeded(): boolean;
 }
 
@@ -53,6 +55,9 @@ export class Search {
   #sinceMillis: number | null = null;
   /** Servers named by the program whose last answer, in this search, was from another cluster. */
   readonly #unknownPeers = new Map<string, QuorateError>();
+  /** The servers that have failed in this search, and the error of one that rejected the client. */
+  readonly #failures = new Set<string>();
+  #rejection: QuorateError | null = null;
 
   constructor(settings: SearchSettings, deps: SearchDeps) {
     this.#settings = settings;
@@ -87,6 +92,8 @@ export class Search {
     this.#stopWaiting();
     this.#sinceMillis = null;
     this.#unknownPeers.clear();
+    this.#failures.clear();
+    this.#rejection = null;
   }
 
   #stopWaiting(): void {
@@ -138,10 +145,19 @@ export class Search {
   #failed(address: string, error: unknown): void {
     const { targets, failed } = this.#deps;
     failed(address, error);
+    this.#checkRejection(address, error);
     this.#unknownPeers.delete(address);
     if (!(error instanceof QuorateError) || error.code !== 'WRONG_CLUSTER') return;
     if (targets.given.includes(address)) this.#unknownPeers.set(address, error);
     else targets.forget(address);
+  }
+
+  /** One rejection is not final: while a secret is changed, other servers may still accept it. */
+  #checkRejection(address: string, error: unknown): void {
+    this.#failures.add(address);
+    if (error instanceof QuorateError && error.code === 'UNAUTHENTICATED') this.#rejection = error;
+    const haveAllFailed = this.#deps.targets.given.every((given) => this.#failures.has(given));
+    if (haveAllFailed && this.#rejection !== null) this.#deps.rejected?.(this.#rejection);
   }
 
   #goOn(): void {

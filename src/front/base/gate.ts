@@ -3,8 +3,9 @@
  * are checked against what this server has applied. Writes go through a session of their caller, so
  * the machine checks them again at their place in the log.
  *
- * Invariant: no data is read before this server has been up to date once. After a start it applies
- * old entries again, and among them may be those from before authentication was turned on.
+ * Invariants: no data is read before this server has been up to date once, because authentication
+ * may have been turned on while it was down. Nothing is allowed by permissions that its own log has
+ * replaced. Neither holds for a client with the secret. Source: docs/adr/0104.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -27,7 +28,15 @@ const invalidToken: ErrorInfo = {
 
 const noUsers: ErrorInfo = {
   code: 'PERMISSION_DENIED',
-  message: 'authentication is off, so a login cannot replace the secret of this cluster',
+  message: 'authentication is off: use the secret of this cluster or a client certificate',
+};
+
+/** The error while a server does not know the permissions. */
+export const permissionsUnknown: ErrorInfo = {
+  code: 'NO_LEADER',
+  message:
+    'this server has not caught up since its start, so it cannot check permissions: ' +
+    'use another server, or the secret (--secret-file) if the cluster has one',
 };
 
 /** The errors that the audit log shows, also for reads. */
@@ -96,6 +105,17 @@ export class Gate {
   /** Whether authentication is on, as far as this server knows. */
   get hasUsers(): boolean {
     return this.replica.auth?.state.tokenKey != null;
+  }
+
+  /** Whether the applied permissions are the newest that this server has ever had. That is enough
+   * for the status and for metrics, which matter most while there is no leader. */
+  get knowsPermissions(): boolean {
+    return this.local.hasCaughtUp || !this.replica.isAuthPending;
+  }
+
+  /** Whether clients that must log in are let in. Each request is checked all the same. */
+  get mayHaveUsers(): boolean {
+    return this.hasUsers || !this.knowsPermissions;
   }
 
   /** The session for the writes of a caller. Do not keep it. */
@@ -210,6 +230,7 @@ export class Pass {
   /** Why the request is not allowed now; null: it is. @param need called if authentication is on */
   denial(need: (caller: Caller) => Need): ErrorInfo | null {
     if (this.isRoot) return null;
+    if (!this.#gate.knowsPermissions) return permissionsUnknown;
     const { auth } = this.#gate.replica;
     const key = auth?.state.tokenKey ?? null;
     if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;

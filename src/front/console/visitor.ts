@@ -62,9 +62,10 @@ export class Visitor {
    * needed: a `link`, a `login`, or the role `root`. */
   denial(): QuorateError | null {
     if (this.#hasTicket) return null;
-    if (this.#door.hasSecret && !this.#hasUsers) return new QuorateError('UNAUTHENTICATED', 'link');
     // A new pass each time, because a token lasts only while it is used.
     const error = new Pass(this.#door.gate, 'console', this.#credentials).denial(root);
+    if (error?.code === 'NO_LEADER') return new QuorateError(error.code, error.message);
+    if (this.#door.hasSecret && !this.#hasUsers) return new QuorateError('UNAUTHENTICATED', 'link');
     if (error === null) return null;
     return new QuorateError(
       'UNAUTHENTICATED',

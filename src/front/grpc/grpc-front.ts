@@ -1,6 +1,6 @@
 /**
- * Serves APIs by gRPC over HTTP/2, and as JSON over HTTP/1.1. The first bytes of a connection
- * show which of them it speaks.
+ * Serves APIs by gRPC over HTTP/2, and as JSON over both versions of HTTP. The first bytes of a
+ * connection show which of them it speaks.
  *
  * Invariant: after `leave` no request reaches the replica any more. Clients are asked to leave
  * first, and resume their watches elsewhere.
@@ -14,11 +14,9 @@ import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { MethodName } from '../../base/tracer.js';
 import type { Usage } from '../../base/usage.js';
-import { GrpcCalls, type GrpcOptions, isGrpc } from '../../grpc/grpc-calls.js';
+import { GrpcCalls, type GrpcOptions, isGrpc, rejectCall } from '../../grpc/grpc-calls.js';
 import type { ClientPath, Method } from '../../grpc/methods.js';
-import type { HeaderList } from '../../http2/hpack.js';
-import { Http2Connection, preface, type RequestReceiver } from '../../http2/http2-connection.js';
-import type { Http2Stream } from '../../http2/http2-stream.js';
+import { Http2Connection, type Http2Owner, preface } from '../../http2/http2-connection.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Audit } from '../base/audit.js';
 import type { Front } from '../base/front.js';
@@ -27,6 +25,7 @@ import { LocalState } from '../base/local-state.js';
 import type { LoginOptions } from '../base/logins.js';
 import { ServerSession } from '../base/server-session.js';
 import type { Api, Backend } from './api.js';
+import { Http1Bridge } from './http1-bridge.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
 
 /** How often connections check their timeouts, milliseconds. */
@@ -34,6 +33,9 @@ const tickMillis = 100;
 
 /** A new or JSON connection is closed after this time without data, milliseconds. */
 const silentMillisMax = 30_000;
+
+/** A client that is not served has this long to ask and to read why, milliseconds. */
+const rejectedMillisMax = 2000;
 
 /** While more bytes wait for a client, we do not read from it. */
 const unreadBytesMax = 1024 * 1024;
@@ -118,6 +120,10 @@ export class GrpcFront implements Front {
     };
     this.#http = createServer((request, response) => {
       const client = this.#sockets.get(request.socket);
+      if (client?.rejection !== undefined) {
+        const headers = { 'content-type': 'text/plain; charset=utf-8', connection: 'close' };
+        return void response.writeHead(403, headers).end(`${client.rejection}\n`);
+      }
       if (client === undefined || deps.pages?.(request, response, client)) return;
       answerJson({ request, response, client }, gateway).catch((error: Error) => {
         // A client may leave before it has sent its whole request.
@@ -187,10 +193,12 @@ export class GrpcFront implements Front {
   /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
   accept(socket: Socket, client: ClientPath): void {
     socket.on('error', () => undefined);
-    const late = this.#deps.clock.after(silentMillisMax, () => socket.destroy());
+    const isServed = client.rejection === undefined;
+    const limitMillis = isServed ? silentMillisMax : rejectedMillisMax;
+    const late = this.#deps.clock.after(limitMillis, () => socket.destroy());
     socket.once('close', () => late.cancel());
     socket.once('data', (first) => {
-      late.cancel();
+      if (isServed) late.cancel();
       if (this.#served === null) socket.destroy();
       else if (preface.startsWith(String(first.subarray(0, 4))))
         this.#acceptHttp2(socket, client, first);
@@ -200,21 +208,34 @@ export class GrpcFront implements Front {
   }
 
   #acceptHttp1(socket: Socket, client: ClientPath, first: Uint8Array): void {
-    this.#sockets.set(socket, client);
-    // Each open request listens for its end.
-    socket.setMaxListeners(0);
-    socket.once('close', () => this.#sockets.delete(socket));
     socket.pause();
     socket.unshift(first);
-    this.#http.emit('connection', socket);
+    this.#serveHttp1(socket, client);
     // Otherwise Node's parser reads by itself, and floods of tiny reads are not seen.
     socket.on('data', () => undefined);
     socket.setTimeout(silentMillisMax);
     socket.resume();
   }
 
+  #serveHttp1(socket: Socket, client: ClientPath): void {
+    this.#sockets.set(socket, client);
+    // Each open request listens for its end.
+    socket.setMaxListeners(0);
+    socket.once('close', () => this.#sockets.delete(socket));
+    this.#http.emit('connection', socket);
+  }
+
   #acceptHttp2(socket: Socket, client: ClientPath, first: Uint8Array): void {
-    const connection = new GrpcConnection(socket, this.#deps, new GrpcCalls(this.#options, client));
+    const calls = new GrpcCalls(this.#options, client);
+    const { host, rejection } = client;
+    const serve = (inner: Socket): void => this.#serveHttp1(inner, client);
+    const bridge = new Http1Bridge({ clock: this.#deps.clock, host, serve });
+    const request: Http2Owner['request'] = (stream, headers, isLast) => {
+      if (!isGrpc(headers)) return bridge.open(stream, headers, isLast);
+      if (rejection !== undefined) return rejectCall(stream, rejection);
+      return calls.open(stream, headers, isLast);
+    };
+    const connection = new GrpcConnection(socket, this.#deps, calls, request);
     this.#connections.add(connection);
     socket.once('close', () => this.#connections.delete(connection));
     const receive = (bytes: Uint8Array): void => {
@@ -289,13 +310,18 @@ class GrpcConnection {
   #willFlush = false;
   #nowMillis = 0;
 
-  constructor(socket: Socket, { clock, log }: GrpcFrontDeps, calls: GrpcCalls) {
+  constructor(
+    socket: Socket,
+    { clock, log }: GrpcFrontDeps,
+    calls: GrpcCalls,
+    request: Http2Owner['request'],
+  ) {
     this.#socket = socket;
     this.#log = log;
     this.#clock = clock;
     this.#calls = calls;
     this.#http2 = new Http2Connection({
-      request: (stream, headers, isLast) => this.#request(stream, headers, isLast),
+      request,
       hasOutput: () => {
         if (this.#willFlush) return;
         this.#willFlush = true;
@@ -364,12 +390,6 @@ class GrpcConnection {
       if (this.#socket.writableLength <= unreadBytesMax) this.#socket.resume();
       else this.#socket.once('drain', () => this.#socket.resume());
     });
-  }
-
-  #request(stream: Http2Stream, headers: HeaderList, isLast: boolean): RequestReceiver {
-    if (isGrpc(headers)) return this.#calls.open(stream, headers, isLast);
-    stream.respond([':status', '415'], true);
-    return { data: () => undefined, cancelled: () => undefined };
   }
 
   readonly #flush = (): void => {

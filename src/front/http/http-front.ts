@@ -37,6 +37,7 @@ const toMonitor = [toRead(action('metrics'))];
 const statusOf: Partial<Record<ErrorInfo['code'], number>> = {
   PERMISSION_DENIED: 403,
   OVERLOADED: 429,
+  NO_LEADER: 503,
   STOPPING: 503,
 };
 
@@ -171,8 +172,11 @@ export class HttpFront implements Front {
    * @param token the header `authorization`: a token, or a name and a password (RFC 7617) */
   async #denial(path: string, { client, token }: Credentials): Promise<ErrorInfo | null> {
     const gate = this.#deps.gate();
-    if (this.#served.auth?.state.tokenKey == null) return null;
-    if (gate === null) return { code: 'STOPPING', message: 'this server is stopping' };
+    if (gate === null) {
+      const { auth, isAuthPending } = this.#served;
+      const isOpen = auth?.state.tokenKey == null && !isAuthPending && !client.needsLogin;
+      return isOpen ? null : { code: 'STOPPING', message: 'this server is stopping' };
+    }
     const [, basic] = /^Basic (.*)$/i.exec(token ?? '') ?? [];
     const pass = new Pass(gate, 'metrics', {
       client,

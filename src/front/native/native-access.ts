@@ -2,7 +2,8 @@
  * Decides what the client of one stream may do. It is root if it has the secret of the cluster and
  * does not log in. Source: docs/adr/0094.
  *
- * Invariants: a user writes only in a session of that user, so the machine checks each write. A
+ * Invariants: a client without the secret writes only in a session of its user, so the machine
+ * checks each write, also if this server has not learned yet that authentication is on. A
  * stream ends when its user loses any permission, before a watch or a follow gets a later change.
  * The client then connects again, and what it had open is checked again.
  */
@@ -24,7 +25,7 @@ import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { AppliedEntry, Outcome, ReplicaApi } from '../../replica/api.js';
 import type { ClientRequest, Login } from '../../wire/client/client-messages.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
-import { type Credentials, type Gate, Pass } from '../base/gate.js';
+import { type Credentials, type Gate, Pass, permissionsUnknown } from '../base/gate.js';
 import type { OpenWatches } from '../base/user-limits.js';
 
 /** These have no effect without other requests. */
@@ -98,6 +99,8 @@ export class NativeAccess {
   #failure: ErrorInfo | null = null;
   /** Whether a request or the login has passed because authentication was off. */
   #wasFree = false;
+  /** The last session that it has opened. A server with a full disk may not have applied that. */
+  #openedSession: number | null = null;
   /** Users and roles as they were when requests passed. */
   readonly #admittedBy = new Set<AuthState>();
 
@@ -127,6 +130,8 @@ export class NativeAccess {
     this.#isLoggingIn = true;
     const checked = (error: ErrorInfo | null): void => {
       this.#isLoggingIn = false;
+      // No password was checked, so the client must send it again when that changes.
+      this.#wasFree ||= !this.#gate.hasUsers;
       if (error?.code === 'UNAUTHENTICATED') this.#failure = error;
       // This reads a token while it is fresh.
       else if (pass.denial(toLogIn) === null) this.#passed();
@@ -141,15 +146,11 @@ export class NativeAccess {
   /** Whether a request may begin without a look at the newest state of the cluster.
    * @param command what it contains, if it is a command */
   mayBegin(request: Checked, command: Command | null): boolean {
-    if (this.#isFree()) {
-      // After a start, the entry that turns authentication on may not be applied yet.
-      const isChange = command !== null || changes.has(request.type);
-      return !isChange || this.isRoot || this.#gate.local.hasCaughtUp;
-    }
-    if (this.#failure !== null) return false;
+    if (this.isRoot) return true;
     const isAboutServers = command === null && rules[request.type as keyof Rules] === toLogIn;
     if (!isAboutServers && !this.#gate.local.hasCaughtUp) return false;
-    const isNew = (sessionOf(command) ?? 0) > this.#gate.replica.appliedIndex;
+    const session = sessionOf(command) ?? 0;
+    const isNew = session > this.#gate.replica.appliedIndex && session !== this.#openedSession;
     if (isNew || changes.has(request.type)) return false;
     if (command?.op === 'renewLeases' && !command.leases.every(this.#mayRenew)) return false;
     return this.denial(request, command) === null;
@@ -157,7 +158,7 @@ export class NativeAccess {
 
   /** Why a request is not allowed now; null: it is. */
   denial(request: Checked, command: Command | null): ErrorInfo | null {
-    if (this.#isFree()) return null;
+    if (this.isRoot) return null;
     if (this.#failure !== null) return this.#failure;
     // Servers without a secret ask each other for the status. Such a link has no token.
     const isPublic = request.type === 'status' || request.type === 'consoleLink';
@@ -169,9 +170,18 @@ export class NativeAccess {
   }
 
   /** Waits until this server has the newest permissions. */
-  catchUp(answer: (error: ErrorInfo | null) => void): void {
-    if (this.#failure === null) this.#gate.local.catchUp(answer);
-    else answer(this.#failure);
+  catchUp(request: Checked, answer: (error: ErrorInfo | null) => void): void {
+    if (this.#failure !== null) return answer(this.#failure);
+    const isStale = 'consistency' in request && request.consistency === 'stale';
+    const { local, replica } = this.#gate;
+    // A stale read does not wait for an election, and its client must learn why it fails.
+    if (isStale && !local.hasCaughtUp && replica.leaderless() !== null) {
+      return answer(permissionsUnknown);
+    }
+    local.catchUp((error) => {
+      // The client would take a full disk for that of the leader, and stay here.
+      answer(error?.code === 'DISK_FAILED' ? { ...error, code: 'BEHIND' } : error);
+    });
   }
 
   /** See `Gate.decide`. */
@@ -193,11 +203,12 @@ export class NativeAccess {
     const answer = audit?.command(this.#pass, command, done) ?? done;
     if (this.isRoot) return replica.execute(bytes, answer);
     const { caller } = this.#pass;
-    // Also while authentication is off here: it may be on when the commands are applied.
     if (command.op === 'registerSession') {
-      return replica.execute(encodeCommand({ op: 'registerCaller', caller }), answer);
+      return replica.execute(encodeCommand({ op: 'registerCaller', caller }), (outcome) => {
+        if (outcome.ok) this.#openedSession = outcome.value.index;
+        answer(outcome);
+      });
     }
-    if (this.#isFree()) return replica.execute(bytes, answer);
     if ('tag' in command && command.tag === null) {
       return this.#gate.sessionOf(caller).execute(command, answer);
     }
@@ -227,17 +238,10 @@ export class NativeAccess {
     return earlier.some(isLost);
   }
 
-  /** Whether the client may do everything. */
-  #isFree(): boolean {
-    if (this.#pass.isRoot) return true;
-    const isFree = this.#gate.replica.auth?.state.tokenKey == null && !this.#client.needsLogin;
-    this.#wasFree ||= isFree;
-    return isFree;
-  }
-
   #passed(): void {
     const state = this.#gate.replica.auth?.state;
-    if (!this.#isFree() && state !== undefined) this.#admittedBy.add(state);
+    if (state?.tokenKey == null) this.#wasFree = true;
+    else this.#admittedBy.add(state);
   }
 
   /** What a command needs at the server. A command of a session may be a repeat of one that was
@@ -255,7 +259,7 @@ export class NativeAccess {
   /** The numbers of sessions are easy to guess. */
   #owns(command: Command): boolean {
     const session = sessionOf(command);
-    if (session === null) return true;
+    if (session === null || session === this.#openedSession) return true;
     const owner = this.#gate.replica.state?.callerOf(session);
     const { name, passwordIndex } = this.#pass.caller;
     return owner?.name === name && owner.passwordIndex === passwordIndex;

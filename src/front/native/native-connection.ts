@@ -265,6 +265,7 @@ export class NativeConnection {
     if (command !== null && 'code' in command) return this.#refuse(request.id, command);
     if (access.mayBegin(request, command)) return this.#serve(request, command, null);
     access.catchUp(
+      request,
       this.#pause((error) =>
         this.#serve(request, command, error ?? access.denial(request, command)),
       ),
@@ -549,7 +550,7 @@ function isOfOneKey(op: RangeOp | TxnOp): boolean {
 
 /** Encodes a reply. If it does not fit a frame, it becomes an error, so that every request is
  * answered. */
-function replyFrame(reply: ClientReply): Uint8Array {
+export function replyFrame(reply: ClientReply): Uint8Array {
   try {
     return encodeReply(reply);
   } catch (error) {

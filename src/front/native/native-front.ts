@@ -13,7 +13,7 @@ import { ClientLimit } from '../base/client-limit.js';
 import type { Front } from '../base/front.js';
 import { Redirects } from '../base/redirects.js';
 import { NativeAccess } from './native-access.js';
-import { type ClientLimits, NativeConnection } from './native-connection.js';
+import { type ClientLimits, NativeConnection, replyFrame } from './native-connection.js';
 import {
   type NativeFrontDeps,
   type NativeFrontOptions,
@@ -84,6 +84,11 @@ export class NativeFront implements Front {
   accept(stream: ClientStream): void {
     const [served, gate] = [this.#served, this.#deps.gate()];
     if (served === null || gate === null) return stream.close();
+    if (stream.proof?.rejection !== undefined) {
+      const error: ErrorInfo = { code: 'UNAUTHENTICATED', message: stream.proof.rejection };
+      stream.send([replyFrame({ type: 'refused', id: 0, error })]);
+      return stream.close();
+    }
     const { clock, log, consoleLink } = this.#deps;
     const access = new NativeAccess(gate, { ...stream.proof, isRoot: this.#deps.isRoot(stream) });
     const shared = { limits: this.#limits, meterOf: this.#meterOf };

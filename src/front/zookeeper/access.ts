@@ -24,13 +24,18 @@ import type { OpenWatches } from '../base/user-limits.js';
 import type { Proof } from './requests.js';
 import type { ZooKeeperClient } from './zookeeper-ports.js';
 
+/** What a client that needs a login may do before it. Clients restore their watches before SASL. */
+const beforeLogin = new Set(['auth', 'sasl', 'setWatches', 'setWatches2', 'closeSession']);
+
 /** See the head of the file. */
 export class ZooKeeperAccess {
   readonly #gate: Gate;
   readonly #pass: Pass;
+  readonly #needsLogin: boolean;
 
   constructor(gate: Gate, client: ZooKeeperClient) {
     this.#gate = gate;
+    this.#needsLogin = client.needsLogin === true;
     this.#pass = new Pass(gate, 'zookeeper', { client, token: undefined });
   }
 
@@ -42,14 +47,13 @@ export class ZooKeeperAccess {
 
   /** Whether this server may know too little to decide: it has not heard from a leader yet. */
   get isUnsure(): boolean {
-    return this.#gate.hasUsers && !this.#gate.local.hasCaughtUp;
+    return !this.#gate.local.hasCaughtUp;
   }
 
   /** Whether the user may read a node, or get its events. Any user may see the members. */
   mayRead(path: string): boolean {
-    if (!this.#gate.hasUsers) return true;
-    const need = path === configPath ? [] : [toRead(named('znodes', path))];
-    return this.#pass.denial(() => need) === null;
+    const need = () => (path === configPath ? [] : [toRead(named('znodes', path))]);
+    return this.#pass.denial(need) === null;
   }
 
   /** Whether the client has proved a name, or needs none. */
@@ -59,7 +63,9 @@ export class ZooKeeperAccess {
 
   /** See `Gate.decide`. The permission for a node is checked when the request has its turn. */
   decide(operation: string): ErrorInfo | null {
-    return this.#gate.decide(this.#pass, operation, null);
+    // The machine would apply a stranger's write if authentication is turned off before.
+    const isChecked = this.#needsLogin && !beforeLogin.has(operation);
+    return this.#gate.decide(this.#pass, operation, isChecked ? this.#pass.denial(() => []) : null);
   }
 
   /** See `UserLimits.delay`. */

@@ -106,9 +106,12 @@ export class Connections implements ConnectionHost, ZnodeListener {
     book.listener = this;
     let hadUsers = gate.hasUsers;
     this.#stopChecks = replica.onAuthChanged(() => {
-      // No password was checked so far. Clients send theirs again on a new connection.
-      if (gate.hasUsers && !hadUsers)
-        for (const one of this.all.values()) one.close('it must log in');
+      for (const one of this.all.values()) {
+        // No password was checked so far. Clients send theirs again on a new connection.
+        if (gate.hasUsers && !hadUsers) one.close('it must log in');
+        else if (!gate.hasUsers && one.client.needsLogin) one.close('it cannot log in any more');
+        else if (book.isRevoked(one.session)) one.close('its user has lost its permissions');
+      }
       hadUsers = gate.hasUsers;
     });
   }

@@ -114,7 +114,7 @@ export class ZooKeeperFront implements Front {
   }
 
   #answerWord(word: string, client: ZooKeeperClient): string {
-    const need = needOfWord(word);
+    const need = needOfWord(word) ?? (client.needsLogin ? [] : null);
     const gate = this.#deps.gate();
     const pass = gate && need && new Pass(gate, 'zookeeper', { client, token: undefined });
     const denial =

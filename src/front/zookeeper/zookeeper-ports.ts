@@ -41,6 +41,7 @@ export interface ZooKeeperClient {
   /** See `Credentials`. */
   readonly host?: string;
   readonly certifiedName?: string | undefined;
+  readonly needsLogin?: boolean;
   /** What the connection proves: `ip`, and `x509` if the client has a certificate. */
   readonly identities: readonly Identity[];
 }

@@ -20,8 +20,10 @@ import {
   type Space,
   type User,
 } from '../commands/auth-commands.js';
+import { toConsume } from '../commands/built-commands.js';
 import { byteText } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
+import type { Groups } from '../groups/groups.js';
 import { SpanSet, spanOf } from '../keys/key-span.js';
 import type { LeaseBook } from '../leases/leases.js';
 import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
@@ -68,23 +70,24 @@ class Rights {
   }
 }
 
+/** The parts of the machine that know what depends on a lease. */
+interface AuthParts {
+  readonly leases: LeaseBook;
+  readonly groups: Pick<Groups, 'heldBy'>;
+  readonly znodes: Pick<ZnodeBook, 'sessions'>;
+}
+
 /** See the head of the file. */
 export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
   readonly storedBytesOf: AuthBook['storedBytesOf'];
-  readonly #leases: LeaseBook;
-  readonly #zooKeeperSessions: ZnodeBook['sessions'];
+  readonly #parts: AuthParts;
   #state = new AuthDraft();
   /** Those of the users who were checked since the last change. */
   readonly #rights = new Map<User, Rights>();
 
-  constructor(
-    leases: LeaseBook,
-    zooKeeperSessions: ZnodeBook['sessions'],
-    storedBytesOf: AuthBook['storedBytesOf'],
-  ) {
+  constructor(parts: AuthParts, storedBytesOf: AuthBook['storedBytesOf']) {
     this.storedBytesOf = storedBytesOf;
-    this.#leases = leases;
-    this.#zooKeeperSessions = zooKeeperSessions;
+    this.#parts = parts;
   }
 
   get state(): AuthState {
@@ -128,11 +131,15 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
       const span = rights.spans(wanted.access, wanted.range.space).spanWith(first);
       return span !== null && (span.end === null || (end !== null && end <= span.end));
     }
+    const { leases, groups, znodes } = this.#parts;
+    const { access, lease } = wanted;
+    const spans = rights.spans(access);
+    if (lease === 'all') return leases.list(0, leasesMax).every((id) => leases.isWithin(id, spans));
     // Its end would delete znodes.
-    if (wanted.lease !== 'all' && this.#zooKeeperSessions.has(wanted.lease)) return false;
-    const spans = rights.spans(wanted.access);
-    const leases = wanted.lease === 'all' ? this.#leases.list(0, leasesMax) : [wanted.lease];
-    return leases.every((lease) => this.#leases.isWithin(lease, spans));
+    if (znodes.sessions.has(lease)) return false;
+    // Otherwise a consumer without its permission could keep its records from all others.
+    const toHold = access === 'write' ? groups.heldBy(lease).flatMap(toConsume) : [];
+    return leases.isWithin(lease, spans) && toHold.every((one) => this.#allows(rights, one));
   }
 
   #rightsOf(user: User): Rights {

@@ -86,6 +86,12 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
     return this.#find(name)?.state(this.#endsOf(name.stream)) ?? null;
   }
 
+  /** The groups in which a lease holds records. */
+  heldBy(lease: LeaseId): readonly GroupName[] {
+    const groups = this.#held.get(lease)?.keys() ?? [];
+    return Array.from(groups, ({ stream, name }) => ({ stream, group: name }));
+  }
+
   /** Keeps a new record from all groups, also future ones, for this time. */
   delay(stream: string, seq: number, ttlMillis: number): void {
     this.#setDelay({ stream, group: '' }, seq, ttlMillis);

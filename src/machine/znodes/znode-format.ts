@@ -180,6 +180,7 @@ const rows: RowFormats<ZnodeRow> = {
       sequence: u64,
       identities,
       caller,
+      owner: caller,
     }),
   },
   znodeAcl: { code: 72, body: record({ entries: acl }) },

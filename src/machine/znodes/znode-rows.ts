@@ -39,6 +39,8 @@ export interface ZnodeSession {
   identities: readonly Identity[];
   /** Whose permissions its writes need. @default nobody has logged in */
   caller?: Caller | undefined;
+  /** Its last user, also while a new connection has not logged in yet. @default it had none */
+  owner?: Caller | undefined;
 }
 
 /** Rows of the tree. */

@@ -13,7 +13,14 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMin, scannedMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
-import { type AuthBook, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
+import {
+  type AuthBook,
+  anonymous,
+  type Caller,
+  type Need,
+  named,
+  toWrite,
+} from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
 import { refusedWith } from '../commands/refused.js';
@@ -84,6 +91,10 @@ export interface ZnodeBook {
   /** Whether the members have changed since `/zookeeper/config` was written. */
   readonly isConfigOld: boolean;
   listener: ZnodeListener | null;
+  /** Whether a session's user is gone, has another password, or may not write one of its ephemeral
+   * nodes any more. Such a session gets no connection, so it expires. It does not end at once: its
+   * client may count on a lock until then. Source: docs/adr/0104. */
+  isRevoked(session: LeaseId): boolean;
 }
 
 /** The parts of the machine that the tree depends on. */
@@ -158,6 +169,16 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     return { code: 'FENCED', message };
   }
 
+  isRevoked(session: LeaseId): boolean {
+    const { auth } = this.#parts;
+    if (auth.state.tokenKey === null) return false;
+    const owner = this.sessions.get(session)?.owner;
+    const need = this.#tree.ephemeralsOf(session).map((path) => toWrite(named('znodes', path)));
+    // Clients get their session before they log in.
+    if (owner === undefined) return need.length > 0;
+    return auth.denial(owner, need) !== null;
+  }
+
   /** A lease has ended. If it was a session, one zxid ends it and deletes its ephemeral nodes. */
   release(lease: LeaseId): void {
     const session = this.sessions.get(lease);
@@ -218,6 +239,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     session.attachment = write.attachment;
     session.sequence = 0;
     this.#identify(session, request.identities, request.caller);
+    session.owner ??= request.caller;
     const timeoutMillis = leases.renew(session.id);
     this.listener?.connected(session, timeoutMillis);
   }
@@ -228,8 +250,8 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     if (withIdentities([], identities) === null) return zkError.authFailed;
     if (id !== 0) {
       const session = this.sessions.get(id);
-      const isOwn = session !== undefined && isPassword(session, password);
-      return isOwn ? zkError.none : zkError.sessionExpired;
+      if (session === undefined || !isPassword(session, password)) return zkError.sessionExpired;
+      return this.isRevoked(id) ? zkError.noAuth : zkError.none;
     }
     if (password.length !== passwordBytes) return zkError.badArguments;
     const isFull = this.sessions.size >= znodeSessionsMax || this.#parts.leases.size >= leasesMax;
@@ -257,6 +279,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
       const identities = withIdentities(session.identities, request.identities);
       if (identities === null) error = zkError.authFailed;
       else this.#identify(session, identities, request.caller ?? session.caller);
+      session.owner = session.caller ?? session.owner;
     } else if (request.op !== 'sync') {
       const zxid = this.#zxid + 1;
       const [tree, isPermitted] = [this.#tree, this.#permissionsOf(session)];
@@ -375,7 +398,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     const { id, attachment, sequence } = row;
     if (this.sessions.has(id) || !this.#parts.leases.exists(id)) return false;
     const password = Uint8Array.from(row.password);
-    const session = { id, password, attachment, sequence, identities: [] };
+    const session = { id, password, attachment, sequence, identities: [], owner: row.owner };
     this.sessions.set(id, session);
     this.#identify(session, row.identities, row.caller);
     return true;

@@ -10,6 +10,7 @@ import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
+import { readableMessage } from '../../base/tls-errors.js';
 import type { Certificates } from '../../transport/clients/http-access.js';
 import type { ServerConfig } from '../config.js';
 
@@ -60,6 +61,6 @@ function checked<T>(what: string, get: () => T): T {
   try {
     return get();
   } catch (error) {
-    throw new QuorateError('BAD_REQUEST', `${what}: ${(error as Error).message}`);
+    throw new QuorateError('BAD_REQUEST', `${what}: ${readableMessage(error as Error)}`);
   }
 }

@@ -84,6 +84,11 @@ function authorities(secret: NetworkSecret): string {
   return secret.understood.map((key) => new Authority(key).certificate()).join('');
 }
 
+/** The file with which clients verify the servers, as PEM. */
+export function authorityFile(secretText: string): string {
+  return authorities(parseSecret(secretText));
+}
+
 /** The files of a client, and when its certificate ends. */
 export interface ClientFiles {
   readonly cert: string;

@@ -6,6 +6,7 @@
 
 import * as http2 from 'node:http2';
 import type { LeaseId } from '../../base/lease-id.js';
+import { readableMessage } from '../../base/tls-errors.js';
 import * as messages from '../../front/etcd/etcd-messages.js';
 import {
   decode,
@@ -157,8 +158,8 @@ export class EtcdSource {
       try {
         return (await answers()).map((bytes) => decode(answerType, bytes));
       } catch (error) {
-        const { message, cause } = error as Error;
-        throw new SourceError(cause instanceof Error ? cause.message : message);
+        const { cause } = error as Error;
+        throw new SourceError(readableMessage(cause instanceof Error ? cause : (error as Error)));
       } finally {
         clearTimeout(timer);
       }

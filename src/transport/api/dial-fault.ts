@@ -4,6 +4,7 @@
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { tlsAdvice } from '../../base/tls-errors.js';
 
 const systemFaults: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused (ECONNREFUSED): nothing listens there',
@@ -50,7 +51,7 @@ export function dialFault(error: unknown): string {
   if (name === 'EncryptionFailedError' || name === 'MuxerUnavailableError') {
     return 'it does not speak the protocol: not a Quorate server, or it refused the connection';
   }
-  return (message.split('\n')[0] ?? name).slice(0, 200);
+  return tlsAdvice(error) ?? (message.split('\n')[0] ?? name).slice(0, 200);
 }
 
 /** The error code of a failed probe: WRONG_CLUSTER if another program answered, BAD_REQUEST if this
@@ -72,10 +73,30 @@ export function asDialError(address: string, error: unknown): QuorateError {
  * certificate, or its key differs. */
 const keyAlert = /SSL alert number (?:40|47|51)\b/;
 
-/** Why the TLS handshake with a server failed, in one line. */
-export function tlsFault(error: Error, hasSecret: boolean): string {
-  if (keyAlert.test(error.message)) return hasSecret ? secretFaults.another : secretFaults.wanted;
+/** What a client is told whose key a server has rejected. */
+const keyErrors = {
+  wrong: 'the secret is wrong: the server has another one, or none (--secret-file)',
+  missing:
+    'the server needs its secret (--secret-file); a login replaces it only while ' +
+    'authentication is on, and needs the CA file (--tls-ca) if the server uses TLS',
+} as const;
+
+/** The error for a failed TLS handshake with a server: UNAUTHENTICATED if one side does not accept
+ * the proof of the other. @param proof what the client has offered */
+export function handshakeError(
+  address: string,
+  error: Error,
+  proof: 'secret' | 'nothing' | 'certificates',
+): Error {
+  const rejected = (why: string) => new QuorateError('UNAUTHENTICATED', `${address}: ${why}`);
+  if (proof === 'certificates') {
+    const advice = tlsAdvice(error);
+    return advice === null ? error : rejected(advice);
+  }
+  if (keyAlert.test(error.message)) {
+    return rejected(proof === 'secret' ? keyErrors.wrong : keyErrors.missing);
+  }
   const { code } = error as NodeJS.ErrnoException;
-  if (code === 'ECONNRESET') return secretFaults.closedAtOnce;
-  return code === undefined ? error.message : 'it is not a Quorate server';
+  if (code === 'ECONNRESET') return new Error(secretFaults.closedAtOnce);
+  return code === undefined ? error : new Error('it is not a Quorate server');
 }

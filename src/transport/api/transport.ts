@@ -87,6 +87,8 @@ export interface ClientProof {
   readonly certifiedName: string | undefined;
   /** Nothing but a login can give it access, so it has none while authentication is off. */
   readonly needsLogin: boolean;
+  /** Why it is not served, and what to do. It gets only this message. @default it is served */
+  readonly rejection?: string | undefined;
 }
 
 /** A stream between a client and a server: frames both ways, in order. */

@@ -29,6 +29,7 @@ import {
   createTlsServer,
   type HttpHandler,
   type Protection,
+  untrusted,
 } from './http-access.js';
 import { NewConnection } from './new-connection.js';
 import { type ZooKeeperService, zooKeeperClientOf, zooKeeperFault } from './zookeeper-access.js';
@@ -58,6 +59,9 @@ const countedMillis = 1000;
 /** How long a client may send nothing after its handshake, milliseconds. Pools connect early. */
 const silentInTlsMillisMax = 30_000;
 
+const needsProof =
+  'authentication is off: use the secret (--secret-file) without TLS options, or a client certificate';
+
 /** What the acceptor needs of the transport. */
 export interface ClientAcceptorDeps {
   readonly clock: Clock;
@@ -71,7 +75,7 @@ export interface ClientAcceptorDeps {
   readonly accepted: (socket: TLSSocket, clientId: string, proof: ClientProof) => void;
   /** Serves a connection that uses HTTP. @default it is closed */
   readonly http?: HttpHandler | undefined;
-  /** Whether authentication is on. @default it is off */
+  /** Whether authentication is on, or may be. @default it is off */
   readonly hasUsers?: (() => boolean) | undefined;
   /** For HTTP with TLS. @default it is not served */
   readonly certificates?: Certificates | null;
@@ -258,33 +262,37 @@ export class ClientAcceptor {
   /** A client of the native protocol that uses certificates instead of the secret. */
   #acceptCertified(socket: TLSSocket): void {
     const protection = this.#protection;
-    const { host, certifiedName } = clientPathOf(socket, protection);
-    const needsLogin = protection.hasSecret && protection.certificates?.ca === undefined;
-    const proof = { host, hasSecret: false, certifiedName, needsLogin };
-    if (!needsLogin || protection.hasUsers)
-      this.#deps.accepted(socket, remoteAddressOf(socket), proof);
-    else socket.destroy();
+    const client = clientPathOf(socket, protection);
+    const { host, certifiedName } = client;
+    const needsLogin = protection.hasSecret && !client.isCertified;
+    const lack = needsLogin && !protection.hasUsers ? needsProof : undefined;
+    const rejection = client.rejection === untrusted ? untrusted : lack;
+    const proof = { host, hasSecret: false, certifiedName, needsLogin, rejection };
+    this.#deps.accepted(socket, remoteAddressOf(socket), proof);
   }
 
   #acceptHttp(socket: Socket): void {
     const { http, unknownPeer } = this.#deps;
-    const protection = this.#protection;
-    const client = clientPathOf(socket, protection);
-    const fault = accessFault(client, protection);
-    if (fault !== null) unknownPeer(remoteAddressOf(socket), fault);
-    if (fault === null && http !== undefined) http(socket, client);
+    const client = clientPathOf(socket, this.#protection);
+    if (client.rejection !== undefined) unknownPeer(remoteAddressOf(socket), client.rejection);
+    if (http !== undefined) http(socket, client);
     else socket.destroy();
   }
 
   #acceptZooKeeper(socket: Socket): void {
-    const { secret, zooKeeper, certificates = null, unknownPeer } = this.#deps;
-    const client = zooKeeperClientOf(socket, clientPathOf(socket, this.#protection).certifiedName);
+    const { zooKeeper, unknownPeer } = this.#deps;
+    const { certificates, hasSecret, hasUsers } = this.#protection;
+    const path = clientPathOf(socket, this.#protection);
     // Otherwise a stranger could fill the memory of a cluster that has users.
-    const isClosed = secret !== null || this.#deps.hasUsers?.() === true;
-    const fault = zooKeeper?.isOpen ? null : zooKeeperFault(client, certificates, isClosed);
-    if (fault !== null) unknownPeer(client.remoteAddress, fault);
-    if (fault === null && zooKeeper !== undefined) zooKeeper.accept(socket, client);
-    else socket.destroy();
+    const isClosed = hasSecret || hasUsers;
+    const fault = zooKeeper?.isOpen ? null : zooKeeperFault(path, certificates, isClosed);
+    // A password may replace what it lacks, if it does not cross the network as plain text.
+    const needsLogin = fault !== null && hasUsers && path.usesTls && path.rejection === undefined;
+    const isServed = fault === null || needsLogin;
+    if (!isServed) unknownPeer(remoteAddressOf(socket), fault);
+    if (isServed && zooKeeper !== undefined) {
+      zooKeeper.accept(socket, { ...zooKeeperClientOf(socket, path.certifiedName), needsLogin });
+    } else socket.destroy();
   }
 
   /** ZooKeeper's clients do not name their protocol in the handshake, nor do all of HTTP. */

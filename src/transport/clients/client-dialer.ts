@@ -16,9 +16,9 @@ import {
 } from 'node:tls';
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
-import { type Address, parseAddress } from '../../wire/bytes/addresses.js';
+import { type Address, formatAddress, parseAddress } from '../../wire/bytes/addresses.js';
 import { socketLookup } from '../addresses/names.js';
-import { asDialError, tlsFault } from '../api/dial-fault.js';
+import { asDialError, handshakeError } from '../api/dial-fault.js';
 import type { ClientDialer, ClientStream } from '../api/transport.js';
 import { tickMillis } from '../api/transport-options.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
@@ -129,7 +129,8 @@ class TlsClientDialer implements ClientDialer {
 
   #open({ host, port }: Address, signal: AbortSignal, accepted: () => void): Promise<TLSSocket> {
     return new Promise((resolve, reject) => {
-      const { secret } = this.#options;
+      const key = this.#options.secret === null ? 'nothing' : 'secret';
+      const proof = this.#certificates === null ? key : 'certificates';
       const socket = connect({ host, port, ...this.#encryption(host), ...socketOptions });
       // `tls.connect` ignores the option `noDelay`. A request would wait up to 40 ms for an ACK.
       socket.setNoDelay();
@@ -146,8 +147,7 @@ class TlsClientDialer implements ClientDialer {
         settle();
         socket.on('error', () => undefined);
         socket.destroy();
-        const isOfKey = isAccepted && this.#certificates === null;
-        reject(isOfKey ? new Error(tlsFault(error, secret !== null)) : error);
+        reject(isAccepted ? handshakeError(formatAddress({ host, port }), error, proof) : error);
       };
       let late = afterEvents(this.#clock, acceptMillisMax, giveUp);
       signal.addEventListener('abort', giveUp);
@@ -158,7 +158,8 @@ class TlsClientDialer implements ClientDialer {
         late = afterEvents(this.#clock, handshakeMillisMax, giveUp);
         accepted();
       });
-      socket.once('secureConnect', () => {
+      // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
+      socket.once(proof === 'certificates' ? 'readable' : 'secureConnect', () => {
         settle();
         resolve(socket);
       });

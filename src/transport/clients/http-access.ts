@@ -2,9 +2,10 @@
  * Decides who may use the protocols on HTTP, with or without TLS. They do not prove that their
  * client has the secret of the cluster.
  *
- * Invariants: with trusted authorities, only clients with a certificate of one of them are served.
- * Otherwise a closed cluster serves only clients on the machine of the server, and those that must
- * log in. A server with a certificate serves no other machine without TLS.
+ * Invariants: with trusted authorities, only clients with a certificate of one of them are served,
+ * and, if certificates are optional, those that use TLS and must log in. Otherwise a closed cluster
+ * serves only clients on the machine of the server, and those that must log in. A server with a
+ * certificate serves no other machine without TLS.
  */
 
 import type { Socket } from 'node:net';
@@ -15,12 +16,25 @@ import { certifiedProtocol } from './client-encryption.js';
 /** Longest common name that can be a user. RFC 5280 allows 64 characters. */
 const nameCharsMax = 256;
 
+const needsTls = 'this server needs TLS: use https';
+
+const needsUsers =
+  'this cluster has a secret, so other machines must log in: turn authentication on ' +
+  '(quorate auth enable), or use client certificates (--tls)';
+
+/** Why a client is rejected that shows a certificate in vain. */
+export const untrusted =
+  'the client certificate has expired, or is from another authority: use a new one, or log in ' +
+  'without it';
+
 /** The certificates of a server, as PEM text. */
 export interface Certificates {
   readonly cert: string;
   readonly key: string;
   /** The authorities that sign certificates of clients. @default clients need none */
   readonly ca?: string;
+  /** Whether a client may log in instead of showing such a certificate. @default false */
+  readonly isClientCertOptional?: boolean;
   /** Whether the common name in such a certificate is a user. @default false */
   readonly namesAreUsers?: boolean;
   /** Returns the newest ones: the same object as before, unless they were renewed. */
@@ -32,8 +46,11 @@ export interface HttpClient {
   readonly isOnThisHost: boolean;
   readonly usesTls: boolean;
   readonly host: string;
+  /** It has a certificate of a trusted authority. */
+  readonly isCertified: boolean;
   readonly certifiedName: string | undefined;
   readonly needsLogin: boolean;
+  readonly rejection: string | undefined;
 }
 
 /** Serves a connection that speaks HTTP. */
@@ -43,32 +60,38 @@ export type HttpHandler = (socket: Socket, client: HttpClient) => void;
 export interface Protection {
   readonly certificates: Certificates | null;
   readonly hasSecret: boolean;
-  /** Whether authentication is on. */
+  /** Whether authentication is on, or may be. */
   readonly hasUsers: boolean;
 }
 
 /** How a client is connected. Its TLS handshake, if any, has succeeded. */
-export function clientPathOf(socket: Socket, { certificates, hasSecret }: Protection): HttpClient {
+export function clientPathOf(socket: Socket, protection: Protection): HttpClient {
+  const { certificates, hasSecret } = protection;
   const host = plainHost(socket.remoteAddress ?? '');
   const isHere = isOnThisHost(socket, host);
   const usesTls = socket instanceof TLSSocket;
-  const hasName = usesTls && socket.authorized && certificates?.namesAreUsers === true;
+  const hasCertificate = usesTls && socket.getPeerX509Certificate() !== undefined;
+  // Node also calls a resumed session without any certificate authorized.
+  const isCertified = hasCertificate && socket.authorized;
+  const hasName = isCertified && certificates?.namesAreUsers === true;
   // A certificate with several common names has a list here, and proves none of them.
   const name: unknown = hasName ? socket.getPeerCertificate().subject?.CN : undefined;
   const certifiedName = typeof name === 'string' && name.length <= nameCharsMax ? name : undefined;
-  const needsLogin = hasSecret && !isHere && certificates?.ca === undefined;
-  return { isOnThisHost: isHere, usesTls, host, certifiedName, needsLogin };
+  const needsLogin = certificates?.ca === undefined ? hasSecret && !isHere : !isCertified;
+  const path = { isOnThisHost: isHere, usesTls, host, isCertified, certifiedName, needsLogin };
+  const error = hasCertificate && !isCertified ? untrusted : accessFault(path, protection);
+  return { ...path, rejection: error ?? undefined };
 }
 
-/** Returns why a client is not served, or null. */
+/** Returns why a client is not served and what to do, or null. */
 export function accessFault(
   { isOnThisHost, usesTls }: Pick<HttpClient, 'isOnThisHost' | 'usesTls'>,
   { certificates, hasSecret, hasUsers }: Protection,
 ): string | null {
-  if (certificates?.ca !== undefined) return usesTls ? null : 'it has no TLS certificate';
+  if (certificates?.ca !== undefined) return usesTls ? null : needsTls;
   if (isOnThisHost) return null;
-  if (hasSecret && !hasUsers) return 'it speaks HTTP, which has no secret';
-  return certificates === null || usesTls ? null : 'it speaks HTTP without TLS';
+  if (hasSecret && !hasUsers) return needsUsers;
+  return certificates === null || usesTls ? null : needsTls;
 }
 
 /** Makes TLS handshakes with the connections that it is given. */
@@ -77,9 +100,9 @@ export function createTlsServer(certificates: Certificates, handshakeTimeout: nu
     ...certificates,
     handshakeTimeout,
     requestCert: certificates.ca !== undefined,
-    rejectUnauthorized: true,
-    // gRPC offers only h2. curl and browsers offer both, and JSON is served by HTTP/1.1.
-    ALPNProtocols: ['http/1.1', 'h2', certifiedProtocol],
+    rejectUnauthorized: certificates.isClientCertOptional !== true,
+    // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
+    ALPNProtocols: ['h2', 'http/1.1', certifiedProtocol],
   });
   let used = certificates;
   // Before Node's own listener, which begins the handshake.

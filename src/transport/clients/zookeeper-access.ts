@@ -4,13 +4,14 @@
  *
  * Invariant: unless the operator has opened the protocol, a client needs a certificate if there are
  * trusted authorities. Otherwise a client on another machine is served only by a server without a
- * secret and users, and only with TLS if the server has a certificate.
+ * secret and users, and only with TLS if the server has a certificate. While authentication is on,
+ * the acceptor also admits other clients with TLS, which get nothing before their login.
  */
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../addresses/socket-path.js';
-import type { Certificates } from './http-access.js';
+import type { Certificates, HttpClient } from './http-access.js';
 
 /** How a client is connected. See `ZooKeeperClient` in front/zookeeper. */
 interface Client {
@@ -19,6 +20,7 @@ interface Client {
   readonly usesTls: boolean;
   readonly host: string;
   readonly certifiedName: string | undefined;
+  readonly needsLogin?: boolean;
   readonly identities: readonly { readonly scheme: string; readonly id: string }[];
 }
 
@@ -47,12 +49,12 @@ export function zooKeeperClientOf(socket: Socket, certifiedName: string | undefi
 
 /** Returns why a client is not served by a server that is not open, or null. */
 export function zooKeeperFault(
-  client: Pick<Client, 'isOnThisHost' | 'usesTls'>,
+  client: Pick<HttpClient, 'isOnThisHost' | 'usesTls' | 'isCertified'>,
   certificates: Certificates | null,
   isClosed: boolean,
 ): string | null {
   const fault = (lack: string): string => `its ZooKeeper client has no ${lack}: see zookeeper-open`;
-  if (certificates?.ca !== undefined) return client.usesTls ? null : fault('TLS certificate');
+  if (certificates?.ca !== undefined) return client.isCertified ? null : fault('TLS certificate');
   if (client.isOnThisHost) return null;
   if (isClosed) return fault('secret');
   return certificates === null || client.usesTls ? null : fault('TLS');

@@ -6,6 +6,7 @@
 
 import { assert } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
+import type { AuthChange } from '../../machine/commands/auth-commands.js';
 import type { Command } from '../../machine/commands/commands.js';
 import { leavesOf } from '../../machine/commands/key-commands.js';
 import type { SessionTag } from '../../machine/commands/session-tag.js';
@@ -67,6 +68,19 @@ export function decodeCommand(bytes: Uint8Array): Command {
   const command = readBody(bytes[0] as number, reader);
   reader.expectEnd(command.op);
   return command;
+}
+
+/** The change of users or roles in an encoded command; null: it is another command, or one that
+ * this version cannot read, and so never applies. */
+export function authChangeIn(bytes: Uint8Array): AuthChange | null {
+  if (bytes[0] !== commandFormats.changeAuth.code) return null;
+  try {
+    const command = decodeCommand(bytes);
+    return command.op === 'changeAuth' ? command.change : null;
+  } catch (error) {
+    if (error instanceof WireError) return null;
+    throw error;
+  }
 }
 
 /** The payload and key of a record. */

@@ -1,0 +1,76 @@
+/**
+ * A server that starts without a leader: what it shows to clients without the secret.
+ */
+
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
+import { createServer } from '../../src/server/embed.js';
+import { freePort } from '../process/free-port.js';
+import { withFolder } from '../server/with-folder.js';
+import { askWord, ZkClient } from '../zookeeper/zk-client.js';
+import { Stage, tokenKey } from './stage.js';
+
+/** What a server answers to a client without a login. */
+async function shownBy(address: string): Promise<string> {
+  await using client = await connect({ targets: [address], timeoutMillis: 30_000 });
+  const hasStatus = (await client.status()).members.length > 0;
+  const fetched = async (path: string, init?: RequestInit): Promise<boolean> =>
+    (await fetch(`http://${address}${path}`, init)).ok;
+  const stale = { method: 'POST', body: '{"key":"k","stale":true}' };
+  const question = { method: 'POST', body: '{}', headers: { 'content-type': 'application/json' } };
+  const answers = {
+    status: hasStatus,
+    metrics: await fetched('/metrics'),
+    console: await fetched('/console/ask/cluster', question),
+    commands: await fetched('/commands/mntr'),
+    words: !/is not executed/.test(await askWord(address, 'mntr')),
+  };
+  const data = {
+    library: client.get('k', { consistency: 'stale', timeoutMillis: 3000 }).then(
+      () => true,
+      ({ message }) => !/cannot check permissions/.test(message) && assert.unreachable(message),
+    ),
+    json: fetched('/v1/get?text', stale),
+  };
+  const [library, json] = await Promise.all([data.library, data.json]);
+  // By now it has been without a leader for long enough to offer read-only sessions.
+  const zooKeeper = await ZkClient.connect(address, { isReadOnly: true });
+  zooKeeper.close();
+  const all = { ...answers, library, json, zooKeeper: zooKeeper.session !== null };
+  return Object.entries(all)
+    .flatMap(([name, isShown]) => (isShown ? [name] : []))
+    .join(' ');
+}
+
+test('a server that restarts alone shows no data, and no metrics if its log says so', () =>
+  withFolder(async (folder) => {
+    const address = async () => `127.0.0.1:${await freePort()}`;
+    const peers = [await address(), await address(), await address()] as const;
+    const start = (at: 0 | 1 | 2) => {
+      const own = { id: `s${at}`, listen: peers[at], data: join(folder, `s${at}`) };
+      return createServer({ ...own, peers, expect: 3, mdns: false, bcryptCost: 4 });
+    };
+    const together = async (run: (stage: Stage) => Promise<unknown>): Promise<void> => {
+      const servers = await Promise.all([start(0), start(1), start(2)]);
+      try {
+        await using operator = await connect({ server: servers[0], timeoutMillis: 60_000 });
+        await run(new Stage(peers[0], operator));
+      } finally {
+        await Promise.all(servers.map((server) => server.stop()));
+      }
+    };
+    const alone = async (): Promise<string> => {
+      await using server = await start(0);
+      await using operator = await connect({ server });
+      await operator.get('k', { consistency: 'stale' });
+      return await shownBy(peers[0]);
+    };
+    await together((stage) => stage.addUser('root', 'root'));
+    assert.is(await alone(), 'status metrics console commands words');
+    await together((stage) => stage.change({ kind: 'enable', tokenKey }));
+    assert.is(await alone(), 'status');
+  }));
+
+test.run();
