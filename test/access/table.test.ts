@@ -190,6 +190,13 @@ async function columnsOf(
   const [old, revoked] = [await user('old', 'root'), await user('revoked', 'root')];
   await stage.renewPassword('old');
   await stage.change({ kind: 'deleteUser', user: 'revoked' });
+  // Their connections of ZooKeeper have ended, and the passwords do not work on new ones.
+  const again = async (who: Who): Promise<Who> => {
+    assert.is((await who.zooKeeper.call({ op: 'sync' })).error, -4, who.name);
+    const given = who === old ? 'the old one' : password;
+    return { ...who, zooKeeper: await stage.zooKeeper(`${who.name}:${given}`) };
+  };
+  const [expired, deleted] = [await again(old), await again(revoked)];
   const logins = nodeLogins({ tokenTtl: 1, bcryptCost: 4 }, { clock, log });
   const claims = logins.read(await stage.token('root'), tokenKey);
   const token = logins.sign(
@@ -209,7 +216,7 @@ async function columnsOf(
       : isOfRoot
         ? user('admin', 'root')
         : user('no role', []);
-    return [[anonymous], lacking, [await having], [{ ...old, token }], [revoked]];
+    return [[anonymous], lacking, [await having], [{ ...expired, token }], [deleted]];
   };
 }
 

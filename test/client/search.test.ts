@@ -13,7 +13,7 @@ import { three } from './world.js';
 
 /** What becomes of a dial: it is refused; a server of another cluster answers; nobody accepts it;
  * it is accepted, and answered so many milliseconds later. */
-type Fate = 'refused' | 'foreign' | 'ignored' | number;
+type Fate = 'refused' | 'foreign' | 'rejects' | 'ignored' | number;
 
 /** A search among three servers that writes down what it does. */
 function searching(fates: Readonly<Record<string, Fate>>) {
@@ -31,6 +31,7 @@ function searching(fates: Readonly<Record<string, Fate>>) {
       const fate = fates[address];
       if (fate === 'refused') throw new Error('refused');
       if (fate === 'foreign') throw new QuorateError('WRONG_CLUSTER', 'another cluster');
+      if (fate === 'rejects') throw new QuorateError('UNAUTHENTICATED', 'another secret');
       if (typeof fate !== 'number') return new Promise(() => {});
       accepted();
       await new Promise<void>((resolve) => clock.after(fate, resolve));
@@ -39,6 +40,7 @@ function searching(fates: Readonly<Record<string, Fate>>) {
       search.end();
     },
     failed: () => {},
+    rejected: ({ message }) => report(message),
     isNeeded: () => found.address === null,
   });
   return { clock, search, reported, found };
@@ -118,6 +120,23 @@ test('a search that nobody needs any more ends, and the next one begins at once'
   search.begin();
   await clock.pass(10);
   assert.is(found.address, 'b:1');
+});
+
+test('a rejected secret is reported once every server has failed, and not before', async () => {
+  for (const [last, isReported] of [
+    ['refused', true],
+    [100, false],
+  ] as const) {
+    const { clock, search, reported } = searching({
+      'a:1': 'rejects',
+      'b:1': 'refused',
+      'c:1': last,
+    });
+    search.begin();
+    await clock.pass(200);
+    search.end();
+    assert.is(reported.includes('0 another secret'), isReported);
+  }
 });
 
 test.run();

@@ -85,6 +85,7 @@ const clearer: readonly (readonly [RegExp, string | null])[] = [
     /--secret-file|not a whole number$|the sum is not|one reply: |--stale|see "quorate members"/,
     null,
   ],
+  [/the server's certificate|client certificate: |the TLS \w+ failed/, null],
   [/voters reachable: no writes until/, 'run quorate members for their addresses'],
   [/^authentication is on: log in/, 'use --user NAME, --tls-cert FILE or --secret-file FILE'],
   [/an election is in progress/, 'repeat the command'],

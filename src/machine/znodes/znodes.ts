@@ -250,7 +250,8 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     if (withIdentities([], identities) === null) return zkError.authFailed;
     if (id !== 0) {
       const session = this.sessions.get(id);
-      if (session === undefined || !isPassword(session, password)) return zkError.sessionExpired;
+      const isOwn = session !== undefined && isPassword(session, password);
+      if (!isOwn) return zkError.sessionExpired;
       return this.isRevoked(id) ? zkError.noAuth : zkError.none;
     }
     if (password.length !== passwordBytes) return zkError.badArguments;
