@@ -10,6 +10,7 @@ import { examples, readDuration, readName, readTargets } from './base/arguments.
 import { addCompletion } from './base/completion.js';
 import type { GlobalOptions } from './base/context.js';
 import type { Ending } from './base/faults.js';
+import { validatePaths } from './base/usage.js';
 import { addCluster, addPolicy } from './cluster/cluster-options.js';
 import { addConsole } from './cluster/console.js';
 import { addSecret } from './cluster/secret.js';
@@ -111,6 +112,7 @@ function bareProgram(): Command {
       // Without those of a parent: `members plan` does not support `members --watch`.
       visibleGlobalOptions: (command) => (command === program ? [] : [...program.options]),
     })
+    .hook('preAction', (_, command) => validatePaths(command))
     .showSuggestionAfterError(true)
     .exitOverride()
     .configureOutput({ outputError: () => {} });

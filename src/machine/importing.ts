@@ -69,18 +69,21 @@ export class MachineImporting {
    * The other store may have gone on after this state, so revisions continue far above.
    * @param revision that of the other store, at least that of the last change and `compacted`
    * @param compacted the revision of its last compaction; 0: there was none
+   * @param floor see `numbersBehind`
    */
-  finish(revision: number, compacted: number, timeMillis: number): Machine {
-    const { store, leases } = this.#parts;
+  finish(revision: number, compacted: number, timeMillis: number, floor: number): Machine {
+    const { store, leases, znodes } = this.#parts;
     for (const entries of store.tree.leaves()) {
       for (const { lease } of entries) {
         // etcd keeps a key for ever if it has lost the lease.
         if (lease !== 0 && !leases.exists(lease)) this.lease(lease, leaseTtlMillisMax);
       }
     }
-    const gap = { after: revision, before: numbersBehind(revision) };
+    const gap = { after: revision, before: numbersBehind(revision, floor) };
     store.replayed(gap, Math.max(compacted, this.#completeFrom));
-    this.#parts.znodes.restored();
+    znodes.restored();
+    // Without an imported tree, clients may still remember zxids of an earlier cluster.
+    if (znodes.zxid === 0) znodes.beginAnew(floor);
     this.#parts.timeMillis = timeMillis;
     return new Machine(base, this.#parts);
   }

@@ -57,7 +57,7 @@ import { KeyTransactions } from './keys/key-transaction.js';
 import { keyOpFault } from './keys/key-validation.js';
 import { KeyValues } from './keys/key-values.js';
 import { type LeaseBook, Leases } from './leases/leases.js';
-import { numbersBehind } from './new-cluster.js';
+import { floorAt, numbersBehind } from './new-cluster.js';
 import { Sessions } from './sessions/sessions.js';
 import type {
   FrozenState,
@@ -196,17 +196,21 @@ export class Machine {
     const before = this.configuration().configuration;
     this.#parts.members.configure(meta, configuration);
     // A rescue forced this configuration: from here on, this is the log of another cluster.
-    if (lastReplaced(configuration) !== lastReplaced(before)) this.beginAnew();
+    const isRescue = lastReplaced(configuration) !== lastReplaced(before);
+    if (isRescue) this.beginAnew(floorAt(meta.timeMillis));
   }
 
   /**
    * Begins a new cluster with this state. Clients may have seen later changes of the old cluster,
-   * so revisions continue far above all that it may have used. The history of keys ends here: a
-   * watch or a read that begins at an older revision is refused with COMPACTED.
+   * so revisions, zxids and lease ids continue far above all that it may have used. The history of
+   * keys ends here: a watch or a read that begins at an older revision is refused with COMPACTED.
+   * @param floor see `numbersBehind`
    */
-  beginAnew(): void {
-    this.#parts.store.beginAnew(numbersBehind(this.#parts.store.revision));
-    this.#parts.znodes.beginAnew();
+  beginAnew(floor: number): void {
+    const { store, znodes, leases } = this.#parts;
+    store.beginAnew(numbersBehind(store.revision, floor));
+    znodes.beginAnew(floor);
+    leases.beginAnew(floor);
   }
 
   /** Applies an entry that changes nothing. @throws AssertionError as `apply` does. */

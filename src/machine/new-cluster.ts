@@ -3,23 +3,46 @@
  * and client sessions of the old cluster are removed: a client must learn that the outcome of its
  * last writes is unknown. The history of keys ends here (`Machine.beginAnew`).
  *
- * Invariant: the new cluster never reuses a number (log index, session, lease, revision) that the
- * old one may have assigned after this state was saved. All numbers continue far above. So no
- * number that a client remembers gets a second meaning.
+ * Invariant: the new cluster never reuses a number (log index, session, lease, revision, zxid) of an
+ * earlier one. The state cannot tell which numbers these are: other clusters may have been restored
+ * from it, or from a later state. So the numbers continue at the time in microseconds, which no
+ * cluster overtakes: it uses less than a million numbers a second. Source: docs/adr/0106.
  */
 
+import { revisionSkippedMax } from '../base/limits.js';
 import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.js';
 import type { HistoryRow, StateRow } from './snapshot/state-rows.js';
 
-/** New numbers begin at a multiple of this. */
+/** A clock that shows less, a time in 2001, was never set. */
+const clockMicrosMin = 1_000_000_000_000_000;
+
+/** Without a clock, new numbers begin at a multiple of this. */
 const stepNumbers = 1_000_000_000_000;
 
-/** At least this many numbers are skipped: ten days at 100,000 a second. */
+/** Without a clock, at least this many numbers are skipped: ten days at 100,000 a second. */
 const freeNumbersMin = 100_000_000_000;
 
-/** Returns the first number of the new cluster, when `last` is the last known one of the old. */
-export function numbersBehind(last: number): number {
+/** A number above all that clusters have used until this time, milliseconds since 1970. It is 0 for
+ * a time before 2001, or after 2112, which would leave too few safe integers. */
+export function floorAt(timeMillis: number): number {
+  const micros = Math.floor(timeMillis * 1000);
+  return micros >= clockMicrosMin && micros <= revisionSkippedMax ? micros : 0;
+}
+
+/**
+ * Returns the first number of the new cluster. It does not go beyond `floor` unless it has to: a
+ * later restore would begin below it.
+ * @param last the last known number of the old cluster
+ * @param floor from `floorAt`. If it is not above `last`, a clock is wrong, or was.
+ */
+export function numbersBehind(last: number, floor: number): number {
+  if (floor > last) return floor;
   return (Math.floor((last + freeNumbersMin) / stepNumbers) + 1) * stepNumbers;
+}
+
+/** Raises a floor, if revisions would otherwise rise by less than `bump`. */
+export function bumpedFloor(floor: number, revision: number, bump: number): number {
+  return revision + bump > numbersBehind(revision, floor) ? revision + bump : floor;
 }
 
 /** Most replaced clusters that are listed. Each one is the result of a disaster; the limit only

@@ -22,6 +22,7 @@ import {
   portOf,
 } from '../wire/bytes/addresses.js';
 import { addressesBeyondHost } from '../wire/bytes/beyond-host.js';
+import type { RestoredReport } from '../wire/peer/handshake.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 
 /** The most peers in the address book. Beyond it, new peers are ignored. */
@@ -53,6 +54,8 @@ export interface SelfIdentity {
   readonly machineVersion: number;
   /** The cluster that evicted this server, while it is in none: it joins no other. @default none */
   readonly formerClusterId?: string;
+  /** Set from its first start after a restore until it is a member. @default not restored */
+  readonly restored?: RestoredReport;
 }
 
 export interface PeersDeps {
@@ -104,7 +107,14 @@ export class Peers {
 
   /** This server has become a member. */
   becameMember(clusterId: string, memberId: MemberId): void {
-    this.#self = { ...this.#self, clusterId, memberId };
+    const { restored: _, ...self } = this.#self;
+    this.#self = { ...self, clusterId, memberId };
+    this.#deps.transport.repeatHandshake();
+  }
+
+  /** This restored server has heard of others. */
+  reportRestored(restored: RestoredReport): void {
+    this.#self = { ...this.#self, restored };
     this.#deps.transport.repeatHandshake();
   }
 

@@ -48,6 +48,7 @@ import { CatchUp } from './join/catch-up.js';
 import { ClusterFormation, type NewPlace } from './join/cluster-formation.js';
 import { LostMembers } from './join/lost-members.js';
 import { PeerRediscovery } from './join/peer-rediscovery.js';
+import type { RestoredPlan } from './join/restored-start-runner.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
 import { Operator } from './operator.js';
@@ -70,6 +71,8 @@ export interface ReplicaOptions {
   readonly bootstrap?: BootstrapPlan;
   /** Whether it may create a cluster alone, unless an existing one misses it. @default false */
   readonly createsAlone?: boolean;
+  /** For the first start after a restore, with `self.restored`. @default another start */
+  readonly restored?: RestoredPlan;
   /** A random id of this process. @default not reported */
   readonly run?: string;
   readonly gossip?: Partial<GossipOptions>;
@@ -270,9 +273,9 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   #makeFormation(): ClusterFormation {
-    const { seeds, createsAlone = false } = this.#options;
+    const { seeds, createsAlone = false, restored } = this.#options;
     return new ClusterFormation(
-      { seeds, createsAlone },
+      { seeds, createsAlone, restored },
       {
         ...this.#deps,
         bootstrapRunner: this.#bootstrapRunner,

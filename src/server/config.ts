@@ -245,9 +245,9 @@ const settings: readonly Setting[] = [
   },
   { name: 'advertise', fallback: [], read: advertised },
   { name: 'peers', fallback: [], read: addresses },
-  { name: 'secretFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'secretFile', fallback: null, read: pathOf('a file') },
   { name: 'open', fallback: false, read: yesOrNo },
-  { name: 'data', fallback: null, read: text('a folder', /^.{1,4096}$/s) },
+  { name: 'data', fallback: null, read: pathOf('a folder') },
   { name: 'cluster', fallback: 'quorate', read: text('a name', /^[\w.-]{1,64}$/) },
   { name: 'zone', fallback: null, read: text('a name', /^[\w.-]{1,64}$/) },
   { name: 'expect', fallback: null, read: whole(1, 99) },
@@ -264,15 +264,15 @@ const settings: readonly Setting[] = [
   },
   { name: 'console', fallback: 'read', read: oneOf(consoleModes) },
   { name: 'allowHost', fallback: [], read: listOf(text('a host name', /^[\w.-]{1,253}$/)) },
-  { name: 'certFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
-  { name: 'keyFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
-  { name: 'trustedCaFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'certFile', fallback: null, read: pathOf('a file') },
+  { name: 'keyFile', fallback: null, read: pathOf('a file') },
+  { name: 'trustedCaFile', fallback: null, read: pathOf('a file') },
   { name: 'tls', fallback: false, read: yesOrNo },
   { name: 'autoTls', fallback: false, read: yesOrNo },
   { name: 'certUsers', fallback: true, read: yesOrNo },
   { name: 'tokenTtl', fallback: 300_000, read: whole(1000, 365 * 86_400_000) },
   { name: 'bcryptCost', fallback: 10, read: whole(4, 31) },
-  { name: 'auditLog', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'auditLog', fallback: null, read: pathOf('a file') },
   { name: 'watchProgressNotifyInterval', fallback: 600_000, read: whole(100, 86_400_000) },
   { name: 'advertiseClientUrls', fallback: [], read: urls },
   { name: 'advertisePeerUrls', fallback: [], read: urls },
@@ -300,7 +300,7 @@ const settings: readonly Setting[] = [
   { name: 'zookeeperTimeoutMax', fallback: 40_000, read: whole(1000, 2 ** 31 - 1) },
   { name: 'zookeeperRequestBytesMax', fallback: 0xf_ffff, read: whole(1024, 4_000_000) },
   { name: 'zookeeperSuperDigest', fallback: null, read: text('user:hash', /^[^:]*:[\w+/]{27}=$/) },
-  { name: 'zookeeperJaasFile', fallback: null, read: text('a file', /^.{1,4096}$/s) },
+  { name: 'zookeeperJaasFile', fallback: null, read: pathOf('a file') },
   { name: 'mode', fallback: null, read: oneOf(modes) },
   { name: 'leader', fallback: false, read: yesOrNo },
   { name: 'electionTimeoutMin', fallback: 300, read: whole(10, 600_000) },
@@ -310,7 +310,7 @@ const settings: readonly Setting[] = [
   { name: 'logLevel', fallback: 'info', read: oneOf(logLevels) },
   { name: 'logFormat', fallback: null, read: oneOf(logFormats) },
   { name: 'backupEvery', fallback: null, read: duration(60_000, 31 * 86_400_000) },
-  { name: 'backupDir', fallback: null, read: text('a folder', /^.{1,4096}$/s) },
+  { name: 'backupDir', fallback: null, read: pathOf('a folder') },
   { name: 'backupKeep', fallback: 28, read: whole(1, 10_000) },
   { name: 'recordBytesMax', fallback: recordBytesMaxDefault, read: whole(1, commandBytesMax / 2) },
   { name: 'repair', fallback: true, read: yesOrNo },
@@ -453,6 +453,13 @@ export function settingName(name: string): string {
 
 function known(): string {
   return settings.map(({ name }) => settingName(name)).join(', ');
+}
+
+function pathOf(what: string): (raw: unknown) => string {
+  return (raw) => {
+    if (raw === '-') throw new Error(`"-" is not ${what}: give a path`);
+    return text(what, /^.{1,4096}$/s)(raw);
+  };
 }
 
 function text(what: string, pattern: RegExp): (raw: unknown) => string {

@@ -109,13 +109,7 @@ function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConf
     const todo = 'create one with quorate secret new FILE, and set QUORATE_SECRET_FILE';
     throw wrong(`servers trust each other by a secret, not by peer certificates: ${todo}`);
   }
-  const members = new Map<string, URL[]>();
-  for (const member of given.take('initial-cluster')?.split(',') ?? []) {
-    const [name = '', url = ''] = member.trim().split('=');
-    members.set(name, [...(members.get(name) ?? []), urlOf('initial-cluster', url)]);
-  }
-  if (members.size > 0 && !members.has(id)) throw wrong(`initial-cluster has no member ${id}`);
-  const peers = [...members].flatMap(([name, urls]) => (name === id ? [] : urls));
+  const { peers, count } = initialCluster(given.take('initial-cluster'), id);
   const isNew = given.take('initial-cluster-state') !== 'existing';
   if (!isNew && peers.length === 0) throw wrong('initial-cluster: list the existing members');
   const advertised = given.urls('initial-advertise-peer-urls');
@@ -123,10 +117,26 @@ function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConf
     listen: addressOf(listen),
     advertise: addressesOf(advertised),
     advertisePeerUrls: urlsOf(advertised),
-    peers: addressesOf(peers),
-    expect: isNew && peers.length > 0 ? members.size : undefined,
+    peers: peers.join(',') || undefined,
+    expect: isNew && peers.length > 0 ? count : undefined,
     cluster: given.take('initial-cluster-token'),
   };
+}
+
+/** Reads etcd's `initial-cluster`: the number of members, and the addresses of all but one.
+ * @throws QuorateError BAD_REQUEST if it is malformed, or lacks that member */
+export function initialCluster(
+  text: string | undefined,
+  id: string,
+): { readonly peers: readonly string[]; readonly count: number } {
+  const members = new Map<string, URL[]>();
+  for (const member of text?.split(',') ?? []) {
+    const [name = '', url = ''] = member.trim().split('=');
+    members.set(name, [...(members.get(name) ?? []), urlOf('initial-cluster', url)]);
+  }
+  if (members.size > 0 && !members.has(id)) throw wrong(`initial-cluster has no member ${id}`);
+  const peers = [...members].flatMap(([name, urls]) => (name === id ? [] : urls));
+  return { peers: peers.map(addressOf), count: members.size };
 }
 
 function clientFlags(

@@ -30,9 +30,11 @@ import { EtcdUpkeep } from './etcd-upkeep.js';
 import { bootstrapAlone, randomHex, sha256 } from './folder/bootstrap.js';
 import { CopyDetector } from './folder/copy-detector.js';
 import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
+import { finished } from './folder/disk-faults.js';
 import { diskUse } from './folder/disk-use.js';
 import { markRanTwice } from './folder/ran-twice.js';
 import { repairFolder, seedsOf } from './folder/repair.js';
+import { RestoredDirectory } from './folder/restored-directory.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { LocalDialer } from './local-dialer.js';
@@ -191,6 +193,7 @@ class RunningServer implements ServerRun {
   readonly #upkeep: EtcdUpkeep;
   readonly #fronts: RunSurroundings['fronts'];
   readonly #loopDelay = new LoopDelay();
+  readonly #restored: RestoredDirectory | null;
   #end: (end: ServerRunEnd) => void = () => {};
   #stopping: Promise<void> | null = null;
   #isDistrusted = false;
@@ -213,7 +216,6 @@ class RunningServer implements ServerRun {
     });
     const clock = nodeClock;
     const rng = new Rng(randomInt(2 ** 47));
-    const { cluster: clusterName } = config;
     const signer = createSigner(folder.identity.privateKey);
     const bootstrap = {
       expect: bootstrapsTogether(config) ? config.expect : null,
@@ -230,20 +232,22 @@ class RunningServer implements ServerRun {
     const run = randomHex(runIdBytes);
     this.#transport = this.#network(surroundings, { seed: rng.uint32(), run: run });
     const copies = this.#copyDetector();
+    this.#restored = this.#restoredDirectory();
     this.#replica = new Replica(
       {
         member: memberOptions(config, folder.segmentBytes),
         self: {
-          clusterName,
+          clusterName: config.cluster,
           incarnation: folder.identity.incarnation,
           name: config.id,
           version: programVersion(),
           ...(former === undefined ? {} : { formerClusterId: former.clusterId }),
+          ...this.#restored?.self,
         },
         zone: config.zone,
         seeds: former === undefined ? config.peers : seedsOf(config, folder, others),
         book: folder.addresses,
-        ...(former === undefined ? { bootstrap } : {}),
+        ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
         createsAlone: this.#createsAlone,
         run,
       },
@@ -311,6 +315,21 @@ class RunningServer implements ServerRun {
     }));
   }
 
+  #restoredDirectory(): RestoredDirectory | null {
+    return RestoredDirectory.of(this.#config, {
+      folder: this.#folder,
+      log: this.#log,
+      started: (place, opened) => {
+        this.#replica.stopJoining();
+        this.#replica.found(place, opened);
+      },
+      setAside: (addresses) => {
+        void this.#stop({ reason: 'evicted', message: 'stopped' }, addresses);
+      },
+      fatal: this.#fatal,
+    });
+  }
+
   #copyDetector(): CopyDetector {
     const clock = nodeClock;
     const { secret } = this.#config;
@@ -355,6 +374,13 @@ class RunningServer implements ServerRun {
     const { membership } = this.#folder;
     if (membership !== null) {
       const opened = await this.#folder.openLog(membership);
+      if (this.#restored !== null) {
+        this.#restored.hold(opened);
+        return this.#replica.start(null);
+      }
+      if (this.#folder.identity.restored !== undefined) {
+        await finished((done) => this.#folder.saveMembership(membership, done));
+      }
       return this.#replica.start({ place: membership, opened });
     }
     const { leader, mdns, host, port } = this.#config;
@@ -372,7 +398,7 @@ class RunningServer implements ServerRun {
   async abandon(): Promise<void> {
     for (const front of this.#fronts.all) front.leave();
     this.#upkeep.stop();
-    await this.#replica.stop().catch(() => {});
+    await Promise.all([this.#restored?.close(), this.#replica.stop().catch(() => {})]);
     this.#loopDelay.stop();
   }
 
@@ -380,18 +406,19 @@ class RunningServer implements ServerRun {
     return this.#stop({ reason: 'stopped', message: 'stopped' });
   }
 
-  #stop(end: Omit<ServerRunEnd, 'others'>): Promise<void> {
-    this.#stopping ??= this.#stopOnce(end);
+  /** @param more addresses for the next run, besides those of members */
+  #stop(end: Omit<ServerRunEnd, 'others'>, more: readonly string[] = []): Promise<void> {
+    this.#stopping ??= this.#stopOnce(end, more);
     return this.#stopping;
   }
 
-  async #stopOnce(end: Omit<ServerRunEnd, 'others'>): Promise<void> {
+  async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
     // A member with a wrong state must stop answering at once, so it does not transfer leadership.
     if (end.reason !== 'damaged') await this.#handOver();
     this.#upkeep.stop();
-    const others = this.#replica.otherAddresses();
+    const others = [...more, ...this.#replica.otherAddresses()];
     for (const front of this.#fronts.all) front.leave();
-    await this.#replica.stop();
+    await Promise.all([this.#restored?.close(), this.#replica.stop()]);
     this.#loopDelay.stop();
     if (end.reason === 'stopped') this.#log.info({}, end.message);
     this.#end({ ...end, others });

@@ -4,7 +4,7 @@
  */
 
 import type { Machine } from '../../src/machine/machine.js';
-import { numbersBehind, rowsForNewCluster } from '../../src/machine/new-cluster.js';
+import { floorAt, numbersBehind, rowsForNewCluster } from '../../src/machine/new-cluster.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import type { FrozenState, StateRow } from '../../src/machine/snapshot/state-rows.js';
 import type { Entry } from '../../src/raft/types.js';
@@ -34,11 +34,12 @@ export class MemoryBackup {
   }
 
   /** The machine of a new cluster. */
-  restored(): Machine {
+  restored(nowMillis: number): Machine {
+    const floor = floorAt(nowMillis);
     const old = machineOf(this.#state, this.#rows.values());
-    old.beginAnew();
+    old.beginAnew(floor);
     const { rows, timeMillis, base, version } = old.freeze();
-    const index = numbersBehind(base.index);
+    const index = numbersBehind(base.index, floor);
     const { term, configuration } = base;
     const beginning = { index, term, timeMillis, reason: 'restored', foundingMember: 1 };
     const from = { base: { index, term, configuration, configurationIndex: index } };

@@ -118,7 +118,7 @@ export class MemoryCluster implements ClientDialer {
   ) {
     this.clock = clock;
     this.leader = addresses[0] ?? null;
-    this.machine = from?.restored() ?? new Machine(memoryBase);
+    this.machine = from?.restored(clock.wallMillis()) ?? new Machine(memoryBase);
     this.#index = this.machine.appliedIndex;
     this.#log = new Map(from?.log);
     this.records.push(...(from?.records ?? []));

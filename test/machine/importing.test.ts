@@ -29,7 +29,7 @@ function imported(changes: readonly Change[], { value = text('v'), lease = 0 } =
       ...has,
     });
   }
-  const machine = importing.finish(changes.at(-1)?.[0] ?? 1, 0, 0);
+  const machine = importing.finish(changes.at(-1)?.[0] ?? 1, 0, 0, 0);
   const frozen = machine.freeze();
   const restoring = new MachineRestoring(frozen);
   for (const row of { [Symbol.iterator]: () => frozen.rows }) restoring.take(row);

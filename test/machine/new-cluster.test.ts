@@ -6,17 +6,25 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Machine } from '../../src/machine/machine.js';
-import { numbersBehind, rowsForNewCluster } from '../../src/machine/new-cluster.js';
+import {
+  bumpedFloor,
+  floorAt,
+  numbersBehind,
+  rowsForNewCluster,
+} from '../../src/machine/new-cluster.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { Bench, base, configurationOf, outcome, text } from './fixtures.js';
 import { range } from './key-ops.js';
 
+const nowMillis = Date.UTC(2027, 0, 1);
+const now = nowMillis * 1000;
+
 /** The machine of the new cluster. */
 function reborn({ machine }: Bench): Machine {
-  machine.beginAnew();
+  machine.beginAnew(now);
   const { base: last, timeMillis, version, rows } = machine.freeze();
   const { term } = last;
-  const index = numbersBehind(last.index);
+  const index = numbersBehind(last.index, now);
   const configuration = configurationOf([1], [], 'restored');
   const about = { base: { index, term, configuration, configurationIndex: index } };
   const restoring = new MachineRestoring({ ...about, timeMillis, version });
@@ -78,11 +86,51 @@ test('sessions end: what they ask for is answered by nobody else', () => {
   assert.is(outcome(machine.apply(meta, put)), 'SESSION_EXPIRED');
 });
 
-test('no number is given twice, however often a cluster is restored', () => {
+test('numbers continue at the clock, unless it is wrong', () => {
+  const table = [
+    [500, nowMillis, now],
+    // A cluster that was restored a second ago. More would put the next restore below this one.
+    [now - 1e6 + 500, nowMillis, now],
+    [now + 500, nowMillis, 1_799e12],
+    [500, 86_400_000, 1e12],
+    [500, Date.UTC(2200, 0, 1), 1e12],
+  ] as const;
+  for (const [last, timeMillis, first] of table) {
+    assert.is(numbersBehind(last, floorAt(timeMillis)), first, `${last} at ${timeMillis}`);
+  }
+});
+
+test('a bump raises the revision only if the clock does not', () => {
+  const table = [
+    [now, 500, 1e9, now],
+    [now, now - 1e6, 1e9, now - 1e6 + 1e9],
+    [0, 500, 1, 1e12],
+    [0, 500, now, now + 500],
+  ] as const;
+  for (const [floor, revision, bump, first] of table) {
+    assert.is(numbersBehind(revision, bumpedFloor(floor, revision, bump)), first);
+  }
+});
+
+test('a later rescue has higher revisions, zxids and lease ids, even from a shorter log', () => {
+  const rescued = (puts: number, timeMillis: number): readonly number[] => {
+    const bench = new Bench();
+    for (let i = 0; i < puts; i++) bench.put('a', '1');
+    const forced = { ...configurationOf([1]), replaces: [{ clusterId: 'lost', sharedIndex: 1 }] };
+    bench.machine.applyConfiguration({ ...bench.meta(), timeMillis }, forced);
+    bench.apply({ op: 'grantLease', tag: null, lease: 0, ttlMillis: 5000 });
+    const { revision, znodes, leases } = bench.machine;
+    return [revision, znodes.zxid, ...leases.list(0, 1).map(Number)];
+  };
+  assert.equal(rescued(5, nowMillis), [now, now, now + 1]);
+  assert.equal(rescued(1, nowMillis + 1), [now + 1000, now + 1000, now + 1001]);
+});
+
+test('without a clock no number is given twice, however often a cluster is restored', () => {
   const free = 100_000_000_000;
   let last: number = base.index;
   for (let i = 0; i < 1000; i++) {
-    const next = numbersBehind(last);
+    const next = numbersBehind(last, 0);
     assert.ok(next >= last + free, `${next} behind ${last}`);
     assert.ok(Number.isSafeInteger(next + free));
     last = next + free - 1;
@@ -117,7 +165,7 @@ test('a rescue begins another cluster in the middle of the log; other changes do
   const forced = { ...configurationOf([1]), replaces };
   bench.machine.applyConfiguration(bench.meta(), forced);
   const { revision } = bench.machine;
-  assert.is(revision, numbersBehind(before));
+  assert.is(revision, numbersBehind(before, 0));
   assert.is(bench.machine.keyChanges.compactedRevision, revision);
   bench.machine.applyConfiguration(bench.meta(), { ...configurationOf([1, 2]), replaces });
   assert.is(bench.machine.revision, revision);

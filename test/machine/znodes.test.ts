@@ -281,7 +281,7 @@ test('a new cluster ends all sessions, and its zxids continue far above', () => 
   const tree = new Tree();
   tree.write(create('/lock', { mode: createMode.ephemeral }));
   tree.write(create('/data'));
-  tree.machine.beginAnew();
+  tree.machine.beginAnew(0);
   assert.equal([tree.has('/lock'), tree.has('/data')], [false, true]);
   assert.is(tree.connect({ lastZxid: 1e9 }), zkError.sessionExpired);
 });

@@ -130,8 +130,9 @@ testWithEtcd('it renews leases while etcd is down, and stops when another client
     using theirs = new Contents(etcd.address);
     await using running = new Running(stage);
     await running.next('ready');
+    const { revision } = await client.range({ prefix: '' });
     await theirs.put('short', '', await theirs.grant(2));
-    for await (const _ of client.watch({ key: 'short', revision: 1e12 })) break;
+    for await (const _ of client.watch({ key: 'short', revision })) break;
     await etcd.kill();
     await client.grantLease({ id: 1, ttlMillis: 2500 });
     // Without renewals, the shorter lease ends before this one.

@@ -72,16 +72,19 @@ testWithEtcd('there and back without a write, the revision does not go back', ()
     await old.ctl('snapshot', 'save', `${folder}/there`);
     assert.match(await run('snapshot', 'verify', `${folder}/there`), /revisions 1 to 3, 1 key, /);
     const data = ['--data', `${folder}/quorate`];
-    assert.match(await run('snapshot', 'restore', `${folder}/there`, ...data), ' 1000000000000,');
+    const earliest = Date.now() * 1000;
+    const restored = await run('snapshot', 'restore', `${folder}/there`, ...data);
+    const revision = Number(/continue at (\d+),/.exec(restored)?.[1]);
+    assert.ok(revision >= earliest && revision <= Date.now() * 1000, restored);
     await run('snapshot', 'save', `${folder}/back`, '--format', 'etcd', ...data);
-    assert.match(await run('snapshot', 'verify', `${folder}/back`), /1 to 1000000000000, 1 key, /);
+    assert.match(await run('snapshot', 'verify', `${folder}/back`), `1 to ${revision}, 1 key, `);
 
     await using etcd = await RealEtcd.restore(`${folder}/back`);
     using after = new Contents(etcd.address);
-    assert.is(await after.revision(), 1e12);
+    assert.is(await after.revision(), revision);
     assert.is(await after.keys(2), await before.keys(2));
     await after.put('b', '');
-    assert.is(JSON.parse(await after.events(2, 1e12 + 1)).length, 3);
+    assert.is(JSON.parse(await after.events(2, revision + 1)).length, 3);
   }),
 );
 

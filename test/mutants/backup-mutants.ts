@@ -5,6 +5,8 @@
 import type { Mutant } from './mutant.js';
 
 const clusterTest = 'machine/new-cluster.test.ts';
+const restoredStart = 'src/membership/bootstrap/restored-start.ts';
+const restoredTest = 'membership/restored-start.test.ts';
 
 /** Rules of backups, each broken. */
 export const backupMutants: readonly Mutant[] = [
@@ -56,5 +58,59 @@ export const backupMutants: readonly Mutant[] = [
     to: '  return last + 1;\n',
     killer: { file: clusterTest, test: 'no number is given twice' },
     why: 'a fencing token from before the restore beats those after it',
+  },
+  {
+    name: 'restore-ignores-the-clock',
+    traps: [],
+    file: 'src/machine/new-cluster.ts',
+    from: '  if (floor > last) return floor;\n',
+    to: '',
+    killer: { file: clusterTest, test: 'numbers continue at the clock' },
+    why: 'a second restore gives the revisions of the first one again',
+  },
+  {
+    name: 'rescue-reuses-lease-ids',
+    traps: [],
+    file: 'src/machine/machine.ts',
+    from: '    leases.beginAnew(floor);\n',
+    to: '',
+    killer: { file: clusterTest, test: 'a later rescue has higher revisions' },
+    why: 'the holder of a lost lease renews or revokes that of another client',
+  },
+  {
+    name: 'restored-starts-without-its-group',
+    traps: [],
+    file: restoredStart,
+    from: '  if (missing.length > 0) return wait(',
+    to: '  if (missing.length < 0) return wait(',
+    killer: { file: restoredTest, test: 'restored servers form one cluster' },
+    why: 'two servers that were restored from one backup both accept writes',
+  },
+  {
+    name: 'restored-starts-without-its-peers',
+    traps: [],
+    file: restoredStart,
+    from: '  if (unanswered.length > 0) return',
+    to: '  if (unanswered.length < 0) return',
+    killer: { file: restoredTest, test: 'restored servers form one cluster' },
+    why: 'each server that starts alone begins a cluster of its own',
+  },
+  {
+    name: 'restored-joins-other-data',
+    traps: [],
+    file: restoredStart,
+    from: 'return id !== undefined && !id.endsWith(',
+    to: 'return id === null && !id.endsWith(',
+    killer: { file: restoredTest, test: 'another backup is a conflict' },
+    why: 'the data of one of two backups is set aside without a word',
+  },
+  {
+    name: 'restored-mark-stays',
+    traps: [],
+    file: 'src/server/server.ts',
+    from: 'if (this.#folder.identity.restored !== undefined) {',
+    to: 'if (this.#folder.identity.restored === null) {',
+    killer: { file: 'server/restored-start.test.ts', test: 'a directory that has accepted writes' },
+    why: 'a server that has accepted writes sets them aside at its next start',
   },
 ];

@@ -57,7 +57,7 @@ export const clusterMutants: readonly Mutant[] = [
     name: 'rescue-goes-on-counting',
     traps: [],
     file: 'src/machine/machine.ts',
-    from: 'if (lastReplaced(configuration) !== lastReplaced(before)) this.beginAnew();',
+    from: 'if (isRescue) this.beginAnew(floorAt(meta.timeMillis));',
     to: '',
     killer: { file: 'machine/new-cluster.test.ts', test: 'a rescue begins another cluster' },
     why: 'revisions, and tokens of locks, that the lost majority gave are given again',

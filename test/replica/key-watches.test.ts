@@ -104,7 +104,7 @@ test('trap 54: who comes from a lost cluster is told so, and never waits for its
   // As a client has it that was told more than the log has from which the cluster was rebuilt.
   const future = client.watch(2, 'a', { revision: 9 });
   stage.clock.settle();
-  stage.machine.beginAnew();
+  stage.machine.beginAnew(0);
   const { revision } = stage.machine;
   stage.watches.applied();
   stage.clock.settle();

@@ -93,6 +93,7 @@ export const markNames = [
   'another cluster refused',
   'follow ended by a restore',
   'follow went on over a restore',
+  'restored again',
   'lost disk found its cluster',
   'second cluster prevented by the operator',
   'record of a lost lease delivered again',

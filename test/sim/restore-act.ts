@@ -6,6 +6,7 @@
  * What must hold: a client's write is done in its own cluster, or in the one that replaced it. A
  * watch or follow across a restore ends with an error, unless everything it delivered is in the
  * backup: then it continues without gaps. A permission that was revoked before stays revoked.
+ * Revisions, log indexes and lease ids rise over any sequence of further restores.
  */
 
 import type { QuorateError } from '../../src/base/errors.js';
@@ -37,6 +38,9 @@ const settledMillis = timeoutMillis + 8000;
 
 /** Maximum time of a call while there are no faults, milliseconds. */
 const callMillisMax = 20_000;
+
+/** Restores after the first one. Three allow an older backup after a newer one. */
+const restoresAgain = 3;
 
 const clientQueueBytesMax = 1 << 20;
 
@@ -136,6 +140,38 @@ export class RestoreAct {
     for (const { from, reader } of follows) {
       this.#validate(reader, { from, kept, texts: isCopy ? null : texts });
     }
+    this.#restoreAgain(next, backup, operator);
+  }
+
+  /** Restores any earlier backup, several times: the same one, an older one, or one of a cluster
+   * that was restored itself. Each cluster is used before the next one takes its addresses. */
+  #restoreAgain(first: ForeignCluster, backup: MemoryBackup, operator: Client): void {
+    const { hosts, chances, marks } = this.#world;
+    const backups = [backup];
+    let [current, before] = [first, this.#numbersOf(operator)];
+    for (let round = 0; round < restoresAgain; round++) {
+      backups.push(new MemoryBackup(current.cluster));
+      this.#pass(chances.restores.between(1, 1000));
+      const from = backups[chances.restores.below(backups.length)] as MemoryBackup;
+      const name = `heir ${round}`;
+      current = new ForeignCluster(this.#world, name, String(round).repeat(64), from);
+      for (const { address, number } of hosts) current.listen(address, number);
+      const after = this.#numbersOf(this.#client(`user of ${name}`, current.cluster.clusterId));
+      demand(
+        after.every((number, at) => number > (before[at] as number)),
+        () => `revision, index and lease id were ${before}, and are ${after} after a restore`,
+      );
+      before = after;
+      marks.hit('restored again');
+    }
+  }
+
+  /** A new revision, log index and lease id. */
+  #numbersOf(client: Client): readonly number[] {
+    const options = { timeoutMillis: callMillisMax };
+    const { revision, index } = this.#settled(client.put(stream, 'again', options));
+    const { id } = this.#settled(client.grantLease({ ttlMillis: 60_000, ...options }));
+    return [revision, index, Number(id)];
   }
 
   /** No permission changes in this act, so the restored cluster must give the guest the same. */

@@ -31,6 +31,28 @@ export async function runCommandLine(program: Command, words: readonly string[])
   return true;
 }
 
+/**
+ * Rejects `-` as the name of a file or a directory, unless its help says what `-` means. People
+ * mean standard input or output by it, never a file of that name.
+ * @throws UsageError
+ */
+export function validatePaths(command: Command): void {
+  const given = command.registeredArguments.map((argument, at) => {
+    return { name: `<${argument.name()}>`, help: argument.description, value: command.args[at] };
+  });
+  for (let at: Command | null = command; at !== null; at = at.parent) {
+    for (const option of at.options) {
+      const value = at.getOptionValue(option.attributeName());
+      given.push({ name: option.flags, help: option.description, value });
+    }
+  }
+  for (const { name, help, value } of given) {
+    if (value !== '-' || !/[<[][\w-]*\b(file|dir)[>\]]/.test(name) || help.includes('"-"'))
+      continue;
+    throw new UsageError(`${name} cannot be standard input or output ("-"): give a path`);
+  }
+}
+
 /** An argument, and whether it is after `--`: then it is taken literally. */
 export interface PlacedArgument {
   readonly text: string;

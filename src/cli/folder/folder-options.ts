@@ -5,11 +5,13 @@
  */
 
 import { type Command, Option } from 'commander';
-import { examples, readList, readName } from '../base/arguments.js';
+import type { RestoreWords } from '../../server/offline/restore-backup.js';
+import { defined, examples, readList, readName, readWhole } from '../base/arguments.js';
 import { type GlobalOptions, printJson, withClient } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
 
 const stoppedFolder = 'data folder of a stopped server';
+const orInput = '; "-" is standard input';
 
 /** Adds the commands about data folders. */
 export function addFolders(program: Command): void {
@@ -43,7 +45,7 @@ export function addSnapshot(program: Command): void {
     .addHelpText('after', examples('snapshot save monday.backup'));
   snapshot
     .command('save')
-    .argument('<file>', 'backup file', readName)
+    .argument('<file>', 'backup file; "-" is standard output', readName)
     .description('save a backup of the cluster')
     .option('--stale', 'what the asked server has, without asking the leader')
     .option('--force', 'replace an existing file, when the new one is complete')
@@ -57,17 +59,23 @@ export function addSnapshot(program: Command): void {
     .action(save);
   snapshot
     .command('verify')
-    .argument('<file>', 'backup file', readName)
+    .argument('<file>', `backup file${orInput}`, readName)
     .description('check a backup, and show what it contains')
     .addHelpText('after', examples('snapshot verify monday.backup'))
     .action(async (file: string, _options: unknown, command: Command) => {
       const { verifySnapshot } = await import('./snapshot.js');
-      await verifySnapshot(file, command.optsWithGlobals<GlobalOptions>().json === true);
+      await verifySnapshot(file, command.optsWithGlobals());
     });
+  addRestore(snapshot);
+}
+
+function addRestore(snapshot: Command): void {
+  const etcdFlag = (flags: string, help: string): Option =>
+    new Option(flags, `etcd: ${help}`).argParser(readName);
   snapshot
     .command('restore')
-    .argument('<file>', 'backup file, or a file of etcdctl snapshot save', readName)
-    .description('create the first server of a new cluster from a backup')
+    .argument('<file>', `backup file, or a file of etcdctl snapshot save${orInput}`, readName)
+    .description('create a server of a new cluster from a backup')
     .option('--data <dir>', 'data folder to create (default: data/<id>)', readName)
     .option('-i, --id <name>', 'name of the server (default: the one that made it)', readName)
     .option('--cluster <name>', 'name of the cluster (default: as in the backup)', readName)
@@ -77,28 +85,41 @@ export function addSnapshot(program: Command): void {
       'ids of other lost clusters whose clients switch to this one',
       readList,
     )
+    .option('--bump-revision <n>', 'raise the revision by at least this much', readWhole)
+    .addOption(etcdFlag('--name <name>', '--id, with the data in <name>.etcd').conflicts('id'))
+    .addOption(etcdFlag('--data-dir <dir>', 'as --data').conflicts('data'))
+    .addOption(etcdFlag('--initial-cluster-token <name>', 'as --cluster').conflicts('cluster'))
+    .addOption(etcdFlag('--initial-cluster <name=url,...>', 'all members, if the start names none'))
+    .addOption(etcdFlag('--initial-advertise-peer-urls <urls>', 'not needed: the start sets them'))
+    .option('--mark-compacted', 'etcd: not needed: lost revisions always count as compacted')
     .addHelpText(
       'after',
       examples('snapshot restore monday.backup', 'snapshot restore monday.backup --replace'),
     )
     .action(async (file: string, flags: RestoreFlags, command: Command) => {
       const { restoreSnapshot } = await import('./snapshot.js');
-      const isJson = command.optsWithGlobals<GlobalOptions>().json === true;
-      const { replace = false, replaceAlso, ...words } = flags;
-      const isCopy = !replace && replaceAlso === undefined;
-      await restoreSnapshot(
-        file,
-        isCopy ? words : { ...words, replaces: replaceAlso ?? [] },
-        isJson,
-      );
+      await restoreSnapshot(file, await restoreOptions(flags), command.optsWithGlobals());
     });
+}
+
+/** Translates the flags. Those of etcd bring the defaults of `quorate etcd`. */
+async function restoreOptions(flags: RestoreFlags): Promise<RestoreWords> {
+  const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
+  const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
+  const id = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
+  const data = flags.data ?? dataDir ?? (isEtcd ? `${id}.etcd` : undefined);
+  const cluster = flags.cluster ?? flags.initialClusterToken;
+  const replaces = replaceAlso ?? (replace ? [] : undefined);
+  const { initialCluster } = await import('../../server/etcd-flags.js');
+  const { peers } = initialCluster(flags.initialCluster, id ?? '');
+  return defined({ id, data, cluster, replaces, peers, bumpRevision });
 }
 
 async function save(file: string, flags: SaveFlags, command: Command): Promise<void> {
   const { stale, force, data, format } = flags;
   const options = command.optsWithGlobals<GlobalOptions>();
-  const { refuseExisting, saverOf, saverOfStopped, saveSnapshot } = await import('./snapshot.js');
-  if (force !== true) refuseExisting(file);
+  const { validateTarget, saverOf, saverOfStopped, saveSnapshot } = await import('./snapshot.js');
+  validateTarget(file, force === true);
   const [order, isJson] = [{ file, format }, options.json === true];
   if (data !== undefined) return saveSnapshot(order, await saverOfStopped(data), isJson);
   await withClient(options, async (context) =>
@@ -119,4 +140,9 @@ interface RestoreFlags {
   readonly cluster?: string;
   readonly replace?: true;
   readonly replaceAlso?: readonly string[];
+  readonly bumpRevision?: number;
+  readonly name?: string;
+  readonly dataDir?: string;
+  readonly initialCluster?: string;
+  readonly initialClusterToken?: string;
 }

@@ -3,18 +3,27 @@
  * folder. Verifying and restoring them needs no server.
  */
 
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { EtcdSummary } from '../../server/migration/etcd-file.js';
 import type { BackupSummary, Reported } from '../../server/offline/backup.js';
 import type { RestoredCluster, RestoreWords } from '../../server/offline/restore-backup.js';
-import { type CommandContext, print, printJson } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { type CommandContext, type GlobalOptions, print, printJson } from '../base/context.js';
+import { CommandError, UsageError } from '../base/faults.js';
 import { Progress, sizeText } from '../base/progress.js';
 import { printable } from '../text/printable.js';
+import { toStandardOutput, withInputFile } from './standard-streams.js';
 
-/** Prevents replacing a backup by accident. */
-export function refuseExisting(file: string): void {
+/** Prevents replacing a backup by accident, or a device at all. */
+export function validateTarget(file: string, mayReplace: boolean): void {
+  if (file === '-') {
+    if (process.stdout.isTTY !== true) return;
+    throw new UsageError('a backup is not for a terminal: redirect the output, or name a file');
+  }
   if (!existsSync(file)) return;
+  if (!statSync(file).isFile() || /^\/dev\/(stdout|fd\/)/.test(file)) {
+    throw new CommandError(`${file} is not a regular file: name one, or "-" for standard output`);
+  }
+  if (mayReplace) return;
   throw new CommandError(`${file} exists: choose another name, or replace it with --force`);
 }
 
@@ -53,46 +62,63 @@ export async function saveSnapshot(
   save: Saver,
   isJson: boolean,
 ): Promise<void> {
-  const summary = await withProgress('saved', async (reported) => {
-    if (format === 'quorate') return save(file, reported);
-    const { exportEtcd } = await import('../../server/migration/etcd-export.js');
-    return exportEtcd(file, (backup) => save(backup, reported), reported);
-  });
-  if (isJson) return printJson(summary);
-  print(`${printable(file)} contains ${summaryText(summary)}`);
+  const write = (path: string) =>
+    withProgress('saved', async (reported) => {
+      if (format === 'quorate') return save(path, reported);
+      const { exportEtcd } = await import('../../server/migration/etcd-export.js');
+      return exportEtcd(path, (backup) => save(backup, reported), reported);
+    });
+  const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
+  const tell = file === '-' ? (line: string) => process.stderr.write(`${line}\n`) : print;
+  if (isJson) return void tell(JSON.stringify(summary));
+  tell(`${file === '-' ? 'standard output' : printable(file)} contains ${summaryText(summary)}`);
   if (format === 'quorate') return;
-  print(
+  tell(
     `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys and ` +
       'the policy: they are not in the file',
   );
 }
 
 /** Verifies a whole backup file. */
-export async function verifySnapshot(file: string, isJson: boolean): Promise<void> {
+export async function verifySnapshot(file: string, options: GlobalOptions): Promise<void> {
   const { verifyBackup } = await import('../../server/offline/backup.js');
   const { importEtcd, isEtcdSnapshot } = await import('../../server/migration/etcd-import.js');
-  const summary = await withProgress('verified', async (reported) =>
-    isEtcdSnapshot(file)
-      ? (await importEtcd(file, reported)).summary
-      : verifyBackup(file, reported),
+  const summary = await withInputFile(file, options, (path) =>
+    withProgress('verified', async (reported) =>
+      isEtcdSnapshot(path)
+        ? (await importEtcd(path, reported)).summary
+        : verifyBackup(path, reported),
+    ),
   );
-  if (isJson) printJson(summary);
-  else print(`${printable(file)} is not damaged: it contains ${summaryText(summary)}`);
+  if (options.json === true) return printJson({ ...summary, file });
+  const name = file === '-' ? 'standard input' : printable(file);
+  print(`${name} is not damaged: it contains ${summaryText(summary)}`);
 }
 
-/** Creates the data folder of a new cluster's first server. */
+/** Creates the data folder of a server of a new cluster. */
 export async function restoreSnapshot(
   file: string,
   words: RestoreWords,
-  isJson: boolean,
+  options: GlobalOptions,
 ): Promise<void> {
   const { restoreBackup } = await import('../../server/offline/restore-backup.js');
-  const restored = await withProgress('restored', (reported) =>
-    restoreBackup(file, words, reported),
+  const restored = await withInputFile(file, options, (path) =>
+    withProgress('restored', (reported) => restoreBackup(path, words, reported)),
   );
-  if (isJson) return printJson(restored);
+  if (words.bumpRevision === undefined) warnOfClock(restored);
+  if (options.json === true) return printJson({ ...restored, from: { ...restored.from, file } });
   print(`${printable(restored.data)} contains ${summaryText(restored.from)}`);
   print(startLines(restored).toSpliced(1, 0, clientsText(restored)).join('\n'));
+}
+
+/** Warns if the clock could not keep revisions above those of earlier restores. */
+export function warnOfClock({ isClockBehind }: RestoredCluster<unknown>): void {
+  if (!isClockBehind) return;
+  process.stderr.write(
+    "quorate: the data is ahead of this machine's clock, so revisions may be below those of an " +
+      'earlier restore: correct the clock and restore again, or use snapshot restore ' +
+      '--bump-revision\n',
+  );
 }
 
 /** Names a new cluster, and says how to start it. */
@@ -104,6 +130,7 @@ export function startLines(restored: RestoredCluster<unknown>): readonly string[
     ...(restored.hasAuthentication ? [authenticationText] : []),
     `start it:   ${printable(start)}`,
     'then start the other servers with empty data folders and --peers set to this one',
+    'or restore the same data on each of them, and start all with --peers set to the others',
   ];
 }
 

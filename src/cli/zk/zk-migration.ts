@@ -6,7 +6,7 @@ import type { ZooKeeperSummary } from '../../server/migration/zookeeper-files.js
 import type { ZooKeeperFolders } from '../../server/migration/zookeeper-import.js';
 import type { RestoreWords } from '../../server/offline/restore-backup.js';
 import { print, printJson } from '../base/context.js';
-import { counted, type Saver, startLines, withProgress } from '../folder/snapshot.js';
+import { counted, type Saver, startLines, warnOfClock, withProgress } from '../folder/snapshot.js';
 import { printable } from '../text/printable.js';
 
 /** Options of `import`. */
@@ -23,9 +23,11 @@ export async function importZnodes(
   const read = async () => {
     const { summary: from, machine } = await importZooKeeper({ ...flags, folder });
     const origin = `ZooKeeper at zxid ${hex(from.zxid)}`;
-    return { from, machine, origin, replaces: [], backup: null };
+    const fingerprint = summaryText(from);
+    return { from, machine, origin, fingerprint, replaces: [], backup: null };
   };
   const restored = await withProgress('imported', (reported) => restoreFrom(read, flags, reported));
+  warnOfClock(restored);
   if (isJson) return printJson(restored);
   const { data, from } = restored;
   print(`${printable(data)} contains ZooKeeper's state at ${summaryText(from)}`);

@@ -31,7 +31,7 @@ import {
   type WriteOp,
 } from '../commands/key-commands.js';
 import { refused, refusedWith } from '../commands/refused.js';
-import { numbersBehind } from '../new-cluster.js';
+import { floorAt, numbersBehind } from '../new-cluster.js';
 import type { KeyRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { keyRows } from './key-rows.js';
@@ -218,8 +218,10 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     if (above > revisionSkippedMax) {
       return refused(meta, 'BAD_REQUEST', `revision ${above} is above ${revisionSkippedMax}`);
     }
-    const next = numbersBehind(above);
-    if (next > this.#keys.revision) this.#keys.beginAnew(next);
+    const { revision } = this.#keys;
+    if (revision < numbersBehind(above, 0)) {
+      this.#keys.beginAnew(numbersBehind(Math.max(above, revision), floorAt(meta.timeMillis)));
+    }
     return { kind: 'compacted', revision: this.#keys.revision, index: meta.index, term: meta.term };
   }
 

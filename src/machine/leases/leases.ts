@@ -25,6 +25,7 @@ import { refused } from '../commands/refused.js';
 import { Deadlines, type Timed } from '../deadlines.js';
 import type { Attached, KeyDeletion, LeaseAttachments } from '../keys/key-leases.js';
 import type { SpanSet } from '../keys/key-span.js';
+import { numbersBehind } from '../new-cluster.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
@@ -266,6 +267,12 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
       if (id !== after && ids.push(id) >= limit) break;
     }
     return ids;
+  }
+
+  /** Begins a new cluster. The log of a rescued one reuses indexes, but its leases must not have
+   * the ids of lost ones: their holders would renew and revoke them. */
+  beginAnew(floor: number): void {
+    this.#lastGiven = numbersBehind(this.#lastGiven, floor);
   }
 
   /** Attached keys are not included: their own rows contain the lease. */

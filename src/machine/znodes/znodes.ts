@@ -177,8 +177,8 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
 
   /** Begins a new cluster. Clients may have seen later states of the old one, such as a lock that
    * they took. So all sessions end, and zxids continue far above. */
-  beginAnew(): void {
-    this.#zxid = numbersBehind(this.#zxid);
+  beginAnew(floor: number): void {
+    this.#zxid = numbersBehind(this.#zxid, floor);
     for (const id of [...this.sessions.keys()]) this.#parts.leases.revoke(id);
   }
 

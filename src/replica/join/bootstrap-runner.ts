@@ -152,7 +152,9 @@ export class BootstrapRunner {
 
   /** A link is up, or its other end repeated the handshake. */
   seen(peerId: PeerId, handshake: Handshake): void {
-    const { incarnation, name, version, clusterId, addresses } = handshake;
+    const { incarnation, name, version, addresses } = handshake;
+    // No empty cluster may be created beside a restored one that is about to start.
+    const clusterId = handshake.clusterId ?? handshake.restored?.clusterId ?? null;
     if (this.isActive && clusterId === null) {
       this.#deps.peers.keepForNow([{ peerId, addresses }]);
     }

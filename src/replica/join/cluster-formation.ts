@@ -6,6 +6,8 @@
  *                    (BootstrapRunner). With PEERS it does both with these servers only
  *   neither          it creates a cluster, unless an existing one misses it (ClusterDiscovery)
  *
+ * A restored server first decides whether it starts its own cluster (RestoredStartRunner).
+ *
  * The first way that succeeds writes the membership to disk. Then this part ends.
  *
  * Invariants: the membership is on disk, log first and identity last, before anything else uses it.
@@ -24,6 +26,7 @@ import type { Peers } from '../peers.js';
 import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
 import { ClusterDiscovery } from './cluster-discovery.js';
 import { ClusterJoin, type Joined } from './cluster-join.js';
+import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
 
 /** A membership, with the log that was created for it. */
 export interface NewPlace {
@@ -39,6 +42,8 @@ export interface ClusterFormationOptions {
   readonly seeds: readonly string[];
   /** Whether it was started to create a cluster by itself. */
   readonly createsAlone: boolean;
+  /** @default its directory is empty */
+  readonly restored?: RestoredPlan | undefined;
 }
 
 export interface ClusterFormationDeps {
@@ -71,10 +76,13 @@ export class ClusterFormation {
   #hasMetCluster = false;
   readonly #line = new WaitingMessage();
   #bootstrapWord = '';
+  readonly #restored: RestoredStartRunner | undefined;
 
   constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps) {
     this.#options = options;
     this.#deps = deps;
+    const { restored, seeds } = options;
+    this.#restored = restored && new RestoredStartRunner(restored, seeds, deps);
   }
 
   get #bootstrapRunner(): BootstrapRunner | null {
@@ -83,6 +91,7 @@ export class ClusterFormation {
 
   /** Begins to look for a cluster, once the network is open. */
   start(): void {
+    if (this.#restored !== undefined) return this.#restored.start();
     const { seeds, createsAlone } = this.#options;
     if (createsAlone) return this.#lookOut();
     this.#bootstrapRunner?.start();
@@ -131,6 +140,7 @@ export class ClusterFormation {
 
   /** Stops the search: this server has a cluster, or is about to create one alone. */
   stop(): void {
+    this.#restored?.stop();
     this.#clusterDiscovery?.stop();
     this.#clusterDiscovery = null;
     this.#clusterJoin?.stop();
@@ -140,12 +150,14 @@ export class ClusterFormation {
   /** Whether it has met no cluster, and only waits for founding members that are not started yet.
    * False without EXPECT: then the cluster should exist already. */
   get isEarly(): boolean {
+    if (this.#restored !== undefined) return this.#restored.isEarly;
     const isBootstrap = this.#clusterJoin !== null && this.#bootstrapRunner?.isActive === true;
     return isBootstrap && !this.#hasMetCluster && !this.#clusterJoin?.metUnknownPeers;
   }
 
   /** One line, or null once there is nothing to wait for. */
   waitingFor(): string | null {
+    if (this.#restored !== undefined) return this.#restored.waitingFor;
     if (this.#clusterDiscovery !== null) return this.#clusterDiscovery.waitingFor();
     if (this.#clusterJoin === null) return null;
     if (this.#bootstrapRunner?.isActive === true) return this.#parts(this.#clusterJoin).join('; ');
@@ -180,6 +192,7 @@ export class ClusterFormation {
 
   seen(peer: PeerId, handshake: Handshake | undefined): void {
     if (handshake === undefined) return;
+    this.#restored?.seen(peer);
     this.#clusterDiscovery?.seen(peer, handshake);
     if (!this.#counts(peer)) return;
     if (handshake.clusterId !== null) this.#hasMetCluster = true;
@@ -203,6 +216,7 @@ export class ClusterFormation {
 
   /** A server is on the network. With PEERS, only those are asked. */
   discovered(peer: PeerId, addresses: readonly string[]): void {
+    this.#restored?.discovered(addresses);
     this.#clusterDiscovery?.discovered(peer, addresses);
     if (this.#options.seeds.length === 0) this.#clusterJoin?.discovered(peer, addresses);
   }

@@ -206,6 +206,7 @@ export class ClusterJoin {
       const { peer, handshake } = await transport.probe(address, giveUp.signal);
       this.#strange.delete(address);
       this.#deps.met(peer, handshake);
+      if (handshake.restored !== undefined) this.#sawCluster = true;
       if (handshake.clusterId === null) return `${handshake.name}${waitsToo}`;
       this.#sawCluster = true;
       if (!this.#deps.mayAsk(handshake)) return `${handshake.name} is in a cluster`;

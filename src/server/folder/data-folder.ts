@@ -110,6 +110,15 @@ interface HeldDeps extends FolderDeps {
   readonly disk: NodeDisk;
 }
 
+/** The name of the cluster that a data directory is for; undefined: none, or it is unreadable. */
+export function clusterNameIn(directory: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    loadIdentity({ disk: new NodeDisk(), directory, checksum }, (_error, identity) => {
+      resolve((identity?.membership ?? identity?.restored)?.clusterName);
+    });
+  });
+}
+
 async function readFolder(options: FolderOptions, deps: HeldDeps): Promise<OpenFolder> {
   const { disk } = deps;
   const checked = { disk, directory: options.path, checksum };
@@ -327,7 +336,8 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     const name = asideName(this.#options.path, memberId, clock.wallMillis());
     const former = { clusterId, memberId, log: name };
     const young = { privateKey, incarnation: randomHex(), membership: null, former };
-    await finished((done) => this.#saveIdentity(young, done));
+    const { restored } = this.#identity;
+    await finished((done) => this.#saveIdentity({ ...young, ...(restored && { restored }) }, done));
     setLogAside(this.#options.path, former, log);
   }
 
@@ -336,6 +346,13 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   async distrust(fault: string): Promise<void> {
     const identity = { ...this.#identity, fault };
     await finished((done) => this.#saveIdentity(identity, done));
+  }
+
+  /** Writes the group of a restored server (membership/bootstrap/restored-start.ts), durably. */
+  saveGroup(group: readonly string[], done: Done): void {
+    const { restored } = this.#identity;
+    assert(restored !== undefined, 'only a restored server has a group');
+    this.#saveIdentity({ ...this.#identity, restored: { ...restored, group } }, done);
   }
 
   saveBootstrap(bootstrap: SignedBootstrap, done: Done): void {

@@ -153,7 +153,8 @@ export async function repairFolder(
   { config, folder, log }: FolderToRepair,
   giveUp: AbortSignal,
 ): Promise<boolean> {
-  if (!config.repair) return false;
+  // The cluster in a restored directory has no other members.
+  if (!config.repair || folder.identity.restored !== undefined) return false;
   const { membership } = folder;
   const dialer = createClientDialer({ secret: config.secret }, { clock: nodeClock });
   const deps = {
@@ -175,11 +176,12 @@ export async function repairFolder(
 /** Where an evicted server looks for its cluster: it may have been started without PEERS. */
 export function seedsOf(
   { peers }: ServerConfig,
-  { addresses }: Pick<OpenFolder, 'addresses'>,
+  { addresses, identity }: Pick<OpenFolder, 'addresses' | 'identity'>,
   others: readonly string[],
 ): readonly string[] {
+  const named = identity.restored?.peers ?? [];
   const known = addresses.flatMap((peer) => peer.addresses);
-  return [...new Set([...peers, ...others, ...known])].slice(0, seedsMax);
+  return [...new Set([...peers, ...named, ...others, ...known])].slice(0, seedsMax);
 }
 
 /** A read that a leader answers only after a majority has confirmed it since the request. */

@@ -12,6 +12,7 @@ import { KeyValue } from '../../front/etcd/etcd-messages.js';
 import { decode, ProtobufError } from '../../grpc/protobuf.js';
 import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
+import { bumpedFloor, floorAt } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import type { StateBounds } from '../../replica/health/state-quota.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
@@ -58,11 +59,13 @@ export function isEtcdSnapshot(file: string): boolean {
   }
 }
 
-/** @throws QuorateError when the file is damaged, or its contents are beyond the limits. */
+/** @param bump the least amount by which the revision rises
+ * @throws QuorateError when the file is damaged, or its contents are beyond the limits. */
 export async function importEtcd(
   file: string,
   reported: Reported,
   bounds = stateBounds(null) as StateBounds,
+  bump = 0,
 ): Promise<Imported> {
   const opened = fs.openSync(file, 'r');
   try {
@@ -71,7 +74,7 @@ export async function importEtcd(
     const names = ['key', 'lease', 'meta', ...authBucketNames];
     const reader = new BoltReader(opened, bytes - hashBytes, names);
     if (!reader.has('key')) throw new WireError('it has no bucket of keys');
-    const { machine, revision } = await stateOf(reader, bounds, () => {
+    const { machine, revision } = await stateOf(reader, bounds, bump, () => {
       reported(reader.readBytes, bytes);
     });
     return { summary: etcdSummary({ file, bytes, sha256, revision }, machine), machine };
@@ -105,6 +108,7 @@ async function checkedHash(
 async function stateOf(
   reader: BoltReader,
   bounds: StateBounds,
+  bump: number,
   progressed: () => void,
 ): Promise<{ readonly machine: Machine; readonly revision: number }> {
   const importing = new MachineImporting();
@@ -130,7 +134,9 @@ async function stateOf(
     progressed();
     await nextTurn();
   }
-  return { machine: importing.finish(revision, compacted, Date.now()), revision };
+  const nowMillis = Date.now();
+  const floor = bumpedFloor(floorAt(nowMillis), revision, bump);
+  return { machine: importing.finish(revision, compacted, nowMillis, floor), revision };
 }
 
 function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { QuorateError } from '../../base/errors.js';
 import { JuteWriter } from '../../front/zookeeper/jute.js';
 import type { Machine } from '../../machine/machine.js';
-import { numbersBehind } from '../../machine/new-cluster.js';
+import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import type { Znode } from '../../machine/znodes/znode-tree.js';
 import type { ReadableTree } from '../../machine/znodes/znodes.js';
@@ -59,7 +59,8 @@ export async function exportZooKeeper(
     const nodes = nodesOf(tree);
     await fs.promises.writeFile(temporary, sealed(partsOf(machine, nodes)), { flush: true });
     // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
-    const zxid = Math.ceil(numbersBehind(machine.znodes.zxid) / zxidsPerEpoch) * zxidsPerEpoch;
+    const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
+    const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
     fs.mkdirSync(below, { recursive: true });
     await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
     await wait((done) => new NodeDisk().syncDirectory(below, done));

@@ -15,7 +15,7 @@ import { oneLine } from '../../base/one-line.js';
 import type { AclEntry } from '../../machine/commands/znode-commands.js';
 import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
-import { numbersBehind } from '../../machine/new-cluster.js';
+import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import { permission } from '../../machine/znodes/acl.js';
 import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
@@ -114,8 +114,10 @@ async function replay(state: StoredState, from: number, logs: readonly NumberedF
 }
 
 function machineOf(state: StoredState, last: number, bounds: StateBounds): Machine {
+  const nowMillis = Date.now();
+  const floor = floorAt(nowMillis);
   // Clients may have seen later zxids: an election raises the zxid without a transaction.
-  const zxid = numbersBehind(last);
+  const zxid = numbersBehind(last, floor);
   if (zxid > Number.MAX_SAFE_INTEGER / 2) throw new WireError('its zxid is above 2^52');
   for (const { mzxid, pzxid } of state.nodes.values()) {
     if (Math.max(mzxid, pzxid) > last) throw new WireError(lacking(last));
@@ -130,7 +132,7 @@ function machineOf(state: StoredState, last: number, bounds: StateBounds): Machi
     const advice = 'use a larger one, or raise NODE_OPTIONS=--max-old-space-size=MEGABYTES';
     throw refusal(`the znodes do not fit into the memory of this machine: ${advice}`);
   }
-  return importing.finish(1, 0, Date.now());
+  return importing.finish(1, 0, nowMillis, floor);
 }
 
 /** Curator would connect to the old servers in this node. ZooKeeper 3.4 does not have it. */

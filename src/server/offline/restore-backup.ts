@@ -2,7 +2,8 @@
  * Creates a data folder from a backup or a snapshot of etcd, for the first server of a new cluster,
  * which continues with the data that clients had stored in the old one. Its bootstrap record is
  * that of any server that creates a cluster alone. Its log begins at the backup's state
- * (storage/offline/new-folder.ts).
+ * (storage/offline/new-folder.ts). Whether this cluster ever runs is decided at the first start
+ * (membership/bootstrap/restored-start.ts): the backup may be restored on other servers too.
  *
  * Invariant: nothing that exists is overwritten, and a folder that could not be completed is left
  * empty.
@@ -12,9 +13,17 @@ import * as fs from 'node:fs';
 import { hostname } from 'node:os';
 import { crc32 } from 'node:zlib';
 import { QuorateError } from '../../base/errors.js';
+import { revisionSkippedMax } from '../../base/limits.js';
 import { silentLog } from '../../base/log.js';
 import type { Machine } from '../../machine/machine.js';
-import { numbersBehind, replacedBy, rowsForNewCluster } from '../../machine/new-cluster.js';
+import {
+  bumpedFloor,
+  floorAt,
+  numbersBehind,
+  replacedBy,
+  rowsForNewCluster,
+} from '../../machine/new-cluster.js';
+import { restoredClusterId } from '../../membership/bootstrap/restored-start.js';
 import type { Index, Membership, ReplacedCluster } from '../../raft/types.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { isOfLock } from '../../storage/folder/folder-lock.js';
@@ -22,7 +31,7 @@ import { type NewFolderOrder, writeNewFolder } from '../../storage/offline/new-f
 import { generatePeerKey, peerIdOfKey } from '../../transport/api/peer-key.js';
 import { StateChunks } from '../../wire/log/state-codec.js';
 import { readConfig } from '../config.js';
-import { bootstrapAlone, randomHex } from '../folder/bootstrap.js';
+import { bootstrapAlone, randomHex, sha256 } from '../folder/bootstrap.js';
 import { lockStopped, makeFolder } from '../folder/folder-access.js';
 import { segmentBytesFor } from '../folder/segment-bytes.js';
 import { newHash } from '../folder/snapshots.js';
@@ -32,6 +41,9 @@ import { type BackupSummary, type Reported, readWhole, summaryOf, wait } from '.
 
 /** What an empty data folder may contain besides our lock: a folder of the file system. */
 const nothingNames: ReadonlySet<string> = new Set(['lost+found']);
+
+/** Clocks of two machines may differ by this much without a warning, milliseconds. */
+const skewMillisMax = 60_000;
 
 /** Options for the first server of the new cluster. */
 export interface RestoreWords {
@@ -44,6 +56,10 @@ export interface RestoreWords {
   /** Set if the cluster in the backup is lost: the new one replaces it, and those with these ids.
    * Their clients switch to the new one. @default it is a copy, which these clients refuse */
   readonly replaces?: readonly string[];
+  /** The other servers, `host:port`, for a start without PEERS. @default none */
+  readonly peers?: readonly string[];
+  /** The least amount by which the revision rises. @default 0: the clock decides */
+  readonly bumpRevision?: number;
   /** See `WalOptions`. */
   readonly segmentBytesMax?: number;
 }
@@ -62,6 +78,9 @@ export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
   readonly hasAuthentication: boolean;
   /** Ids of the clusters whose clients switch to it. */
   readonly replaces: readonly string[];
+  /** Whether this machine's clock is behind the data. Revisions may then be below those of an
+   * earlier restore. */
+  readonly isClockBehind: boolean;
 }
 
 /**
@@ -88,11 +107,15 @@ export async function restoreFrom<From>(
   const source = await read();
   const { from, machine, replaces, backup, names = usual } = source;
   const { cluster = names.cluster, id = names.id, data = `data/${id}` } = words;
+  if (words.bumpRevision !== undefined && machine.revision > revisionSkippedMax) {
+    const message = `the revision would be above ${revisionSkippedMax}: lower --bump-revision`;
+    throw new QuorateError('BAD_REQUEST', message);
+  }
   makeFolder(data);
   const lock = await lockStopped(data);
   try {
     refuseFull(data);
-    const made = await newCluster(source, { id, cluster });
+    const made = await newCluster(source, { id, cluster }, words);
     const order = {
       folder: { disk: new NodeDisk(), directory: data, checksum: crc32 },
       newHash,
@@ -113,10 +136,16 @@ export async function restoreFrom<From>(
     const { revision } = machine;
     const ids = replaces.map((each) => each.clusterId);
     const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
-    return { from, cluster, clusterId, server: id, data, ...state, replaces: ids };
+    const isClockBehind = isAheadOfClock(machine);
+    return { from, cluster, clusterId, server: id, data, ...state, replaces: ids, isClockBehind };
   } finally {
     lock.release();
   }
+}
+
+function isAheadOfClock({ revision, znodes, timeMillis }: Machine): boolean {
+  const latestMillis = Date.now() + skewMillisMax;
+  return timeMillis > latestMillis || Math.max(revision, znodes.zxid) > floorAt(latestMillis);
 }
 
 interface Names {
@@ -131,6 +160,8 @@ export interface Source<From = RestoredCluster['from']> {
   readonly machine: Machine;
   /** For the history of configurations. */
   readonly origin: string;
+  /** Equal for equal data, on every machine. */
+  readonly fingerprint: string;
   readonly names?: Names;
   readonly replaces: readonly ReplacedCluster[];
   readonly backup: NewFolderOrder['backup'];
@@ -142,8 +173,8 @@ async function fromBackup(file: string, words: RestoreWords, reported: Reported)
   const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
   const names = { id: from.server, cluster: from.cluster };
   const replaces = replacedIn(words, machine, from.clusterId);
-  machine.beginAnew();
-  return { from, machine, origin, names, replaces, backup: file };
+  machine.beginAnew(bumpedFloor(floorAt(Date.now()), from.revision, words.bumpRevision ?? 0));
+  return { from, machine, origin, fingerprint: from.sha256, names, replaces, backup: file };
 }
 
 async function fromEtcd(file: string, words: RestoreWords, reported: Reported): Promise<Source> {
@@ -151,8 +182,14 @@ async function fromEtcd(file: string, words: RestoreWords, reported: Reported): 
     const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
     throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
   }
-  const { summary: from, machine } = await importEtcd(file, reported);
-  return { from, machine, origin: `etcd at revision ${from.revision}`, replaces: [], backup: null };
+  const { summary: from, machine } = await importEtcd(
+    file,
+    reported,
+    undefined,
+    words.bumpRevision,
+  );
+  const origin = `etcd at revision ${from.revision}`;
+  return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };
 }
 
 /** The clusters that the new one replaces. */
@@ -170,25 +207,34 @@ function replacedIn(
 
 /** Creates a cluster of one server, whose log begins with the state of another cluster. */
 async function newCluster(
-  { machine, origin: from, replaces }: Source<unknown>,
+  { machine, origin: from, fingerprint, replaces }: Source<unknown>,
   { id: name, cluster: clusterName }: Names,
+  { peers = [], bumpRevision = 0 }: RestoreWords,
 ): Promise<Pick<NewFolderOrder, 'identity' | 'origin' | 'header' | 'chunks'>> {
   const privateKey = await generatePeerKey();
   const incarnation = randomHex();
   const foundingMember = { peerId: peerIdOfKey(privateKey), incarnation, name };
-  const { clusterId, memberId, base: bootstrapped } = bootstrapAlone(clusterName, foundingMember);
+  const {
+    clusterId: random,
+    memberId,
+    base: bootstrapped,
+  } = bootstrapAlone(clusterName, foundingMember);
+  // Only one of several restored servers keeps its copy, so their options must be equal too.
+  const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));
+  const clusterId = restoredClusterId(random, digest);
   // New servers start from this configuration, so they know the replaced clusters at once, too.
   const origin = { ...bootstrapped, configuration: { ...bootstrapped.configuration, replaces } };
   const membership: Membership = { clusterName, clusterId, memberId, joinIndex: 0 };
   const { base, timeMillis, version, rows } = machine.freeze();
-  const index = numbersBehind(base.index);
+  const index = numbersBehind(base.index, floorAt(Date.now()));
+  const restored = { clusterName, index, peers, group: [] };
   const time = new Date().toISOString();
   const reason = `restored by the operator on ${hostname()} at ${time}, from ${from}`;
   const { term } = base;
   const configuration = { ...origin.configuration, reason };
   const beginning = { index, term, timeMillis, reason, foundingMember: memberId };
   return {
-    identity: { privateKey, incarnation, membership },
+    identity: { privateKey, incarnation, membership, restored },
     origin,
     header: {
       clusterId,

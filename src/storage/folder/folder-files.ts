@@ -21,6 +21,7 @@ import { withAddressList } from '../../wire/bytes/address-list.js';
 import type { JsonFields } from '../../wire/bytes/json-fields.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { signedBootstrapFrom } from '../../wire/peer/bootstrap-codec.js';
+import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import {
   type CheckedDone,
@@ -44,6 +45,16 @@ export interface Identity {
   /** Why no member may continue from this folder, one line: its state differed from that of the
    * others (replica/health/state-check.ts). A start treats this as damage. @default no fault */
   readonly fault?: string;
+  /** Set by a restore, until the server runs as a member. So a directory with it has never accepted
+   * a write. @default it was not restored, or has run since */
+  readonly restored?: Restored;
+}
+
+/** What a restored server needs for its first start (membership/bootstrap/restored-start.ts). */
+export interface Restored extends Omit<RestoredReport, 'clusterId'> {
+  readonly clusterName: string;
+  /** The other servers, `host:port`, for a start without PEERS. */
+  readonly peers: readonly string[];
 }
 
 /** The former membership of an evicted server. */
@@ -62,6 +73,9 @@ const format = 1;
 const formatWithFormer = 2;
 /** Format with `fault`, which older versions must not ignore: they would use the folder. */
 const formatWithFault = 3;
+/** Format with `restored`, which older versions must not ignore: they would keep it while they
+ * accept writes. */
+const formatWithRestored = 4;
 
 /** Longest text in these files, bytes, and most peers that are kept. */
 const textBytesMax = 4096;
@@ -72,16 +86,19 @@ const peersMax = 1024;
  * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
  */
 export function loadIdentity(folder: CheckedFolder, done: CheckedDone<Identity>): void {
-  readSettled(folder, identityName, formatWithFault, identityFrom, done);
+  readSettled(folder, identityName, formatWithRestored, identityFrom, done);
 }
 
 /** Writes the identity; the directory must exist. On disk when done. */
 export function saveIdentity(folder: CheckedFolder, identity: Identity, done: Done): void {
-  const { former, fault } = identity;
-  const oldest = former === undefined ? format : formatWithFormer;
   const fields = { ...identity, privateKey: toHex(identity.privateKey) };
-  const whole = { format: fault === undefined ? oldest : formatWithFault, ...fields };
-  writeChecked(folder, identityName, whole, done);
+  writeChecked(folder, identityName, { format: formatOf(identity), ...fields }, done);
+}
+
+function formatOf({ former, fault, restored }: Identity): number {
+  if (restored !== undefined) return formatWithRestored;
+  if (fault !== undefined) return formatWithFault;
+  return former === undefined ? format : formatWithFormer;
 }
 
 /**
@@ -139,6 +156,16 @@ function identityFrom(fields: JsonFields): Identity {
     membership: membership === null ? null : membershipFrom(membership),
     ...(fields.has('former') && { former: formerFrom(fields.object('former')) }),
     ...(fields.has('fault') && { fault: fields.line('fault', textBytesMax) }),
+    ...(fields.has('restored') && { restored: restoredFrom(fields.object('restored')) }),
+  };
+}
+
+function restoredFrom(fields: JsonFields): Restored {
+  return {
+    clusterName: fields.line('clusterName', textBytesMax),
+    index: fields.counter('index'),
+    peers: fields.lines('peers', peersMax, textBytesMax),
+    group: fields.lines('group', peersMax, textBytesMax),
   };
 }
 

@@ -7,7 +7,7 @@
 import { addressBytesMax, encodeAddressed, readAddressList } from '../bytes/address-list.js';
 import { decodeJson, type JsonFields } from '../bytes/json-fields.js';
 import { hexIdDigits, nameBytesMax } from '../bytes/text-limits.js';
-import type { Handshake, ServerRun } from './handshake.js';
+import type { Handshake, RestoredReport, ServerRun } from './handshake.js';
 
 /** Largest handshake, bytes. */
 export const handshakeBytesMax = 4096;
@@ -21,10 +21,10 @@ const runIdDigits = 16;
  * limits. */
 export function encodeHandshake(handshake: Handshake): Uint8Array {
   const { clusterName, clusterId, memberId, incarnation, name, version, protocol } = handshake;
-  const { addresses, reachedYouAt, run } = handshake;
+  const { addresses, reachedYouAt, run, formerClusterId, restored } = handshake;
   const self = { clusterName, clusterId, memberId, incarnation, name, version, protocol };
   const bytes = encodeAddressed(
-    { ...self, addresses, reachedYouAt, run },
+    { ...self, addresses, reachedYouAt, run, formerClusterId, restored },
     handshakeBytesMax,
     'handshake',
   );
@@ -50,7 +50,21 @@ export function decodeHandshake(bytes: Uint8Array): Handshake {
       ? { reachedYouAt: fields.line('reachedYouAt', addressBytesMax) }
       : {}),
     ...(fields.has('run') ? { run: runOf(fields.object('run')) } : {}),
+    ...(fields.has('formerClusterId') && { formerClusterId: idOf(fields, 'formerClusterId') }),
+    ...(fields.has('restored') && { restored: restoredOf(fields.object('restored')) }),
   };
+}
+
+function restoredOf(fields: JsonFields): RestoredReport {
+  return {
+    clusterId: idOf(fields, 'clusterId'),
+    index: fields.counter('index'),
+    group: fields.lines('group', handshakeBytesMax, nameBytesMax),
+  };
+}
+
+function idOf(fields: JsonFields, name: string): string {
+  return fields.hex(name, hexIdDigits.min, hexIdDigits.max);
 }
 
 function runOf(fields: JsonFields): ServerRun {

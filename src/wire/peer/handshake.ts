@@ -12,6 +12,17 @@ export interface ServerRun {
   readonly heard: boolean;
 }
 
+/** The cluster that a restored server holds, and has not started (membership/bootstrap/
+ * restored-start.ts). */
+export interface RestoredReport {
+  readonly clusterId: string;
+  /** The index at which its log begins. */
+  readonly index: number;
+  /** The names of the restored servers that it has heard of, sorted, with its own. Empty until it
+   * has reached all servers that it waits for. */
+  readonly group: readonly string[];
+}
+
 /** What a server reports about itself first on every link, and again whenever it changes. */
 export interface Handshake {
   /** The name of the cluster it wants to be in. */
@@ -33,4 +44,8 @@ export interface Handshake {
   readonly reachedYouAt?: string;
   /** The run of the sender. @default unknown: its version does not report it */
   readonly run?: ServerRun;
+  /** The only cluster that it may join, while it is in none. @default it may join any */
+  readonly formerClusterId?: string;
+  /** @default it does not wait after a restore */
+  readonly restored?: RestoredReport;
 }

@@ -1,0 +1,66 @@
+/**
+ * Backups on standard input and output, for the file name `-`. They pass through a temporary file:
+ * a backup is verified before it is handed out, and a restore reads it twice.
+ *
+ * Invariant: only this user can read the temporary file, and it is removed when the command ends.
+ */
+
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { type GlobalOptions, taken } from '../base/context.js';
+import { CommandError, exitCodes, UsageError } from '../base/faults.js';
+import { standardInput } from '../text/input.js';
+
+/** Lets `write` create a file, and copies that to standard output. */
+export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promise<T> {
+  return withTemporaryFile('standard-output', async (path) => {
+    const result = await write(path);
+    // For other commands, a reader that leaves early is no error. Half a backup is one.
+    const cutOff = (): void => {
+      process.stderr.write('quorate: the backup is incomplete: standard output did not take it\n');
+      process.exit(exitCodes.refused);
+    };
+    process.stdout.prependOnceListener('error', cutOff);
+    await pipeline(fs.createReadStream(path), process.stdout, { end: false });
+    await taken();
+    process.stdout.off('error', cutOff);
+    return result;
+  });
+}
+
+/** Lets `read` read a file, or a copy of standard input if its name is `-`. */
+export function withInputFile<T>(
+  file: string,
+  options: GlobalOptions,
+  read: (path: string) => Promise<T>,
+): Promise<T> {
+  if (file !== '-') return read(file);
+  const input = standardInput(options);
+  if (input.isTTY)
+    throw new UsageError('standard input is a terminal: redirect it, or name a file');
+  return withTemporaryFile('standard-input', async (path) => {
+    await pipeline(input, fs.createWriteStream(path)).catch(failed);
+    return read(path);
+  });
+}
+
+async function withTemporaryFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
+  const directory = await fs.promises.mkdtemp(join(tmpdir(), 'quorate-')).catch(failed);
+  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true });
+  // Ctrl-C ends the process at once.
+  process.once('exit', remove);
+  try {
+    return await use(join(directory, name));
+  } finally {
+    process.off('exit', remove);
+    remove();
+  }
+}
+
+function failed({ message }: Error): never {
+  throw new CommandError(
+    `no temporary file for the backup: ${message}; set TMPDIR, or name a file`,
+  );
+}

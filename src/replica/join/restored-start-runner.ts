@@ -1,0 +1,219 @@
+/**
+ * Runs the first start after a restore (membership/bootstrap/restored-start.ts). It dials PEERS,
+ * the servers that mDNS finds and those that other restored servers know, and carries out each
+ * step. Until it ends, this server is in no cluster, and serves no data.
+ *
+ * Invariant: a group is on disk before a handshake reports it, and no step is taken meanwhile.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import { type ReachedServer, restoredStep } from '../../membership/bootstrap/restored-start.js';
+import type { DiskError } from '../../storage/disk/disk.js';
+import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
+import type { RestoredReport } from '../../wire/peer/handshake.js';
+import type { ControlMessage } from '../../wire/peer/peer-messages.js';
+import type { Peers } from '../peers.js';
+import { isOwnKey } from './peer-rediscovery.js';
+
+/** The time between two steps, milliseconds. A start takes about four. */
+const tickMillis = 200;
+
+/** How long one address may take to send its handshake, and the pause after it, milliseconds. */
+const probeMillisMax = 3000;
+const probePauseMillis = 500;
+
+/** How long a server without PEERS looks for others before it reports a group, milliseconds. mDNS
+ * needs about a second. */
+const searchMillis = 1500;
+
+/** Most addresses that are dialled. */
+const addressesMax = 256;
+
+/** What the first start after a restore needs of the server. */
+export interface RestoredPlan {
+  /** EXPECT; null: not set. */
+  readonly expect: number | null;
+  /** Writes the group to the data directory, durably. */
+  readonly saveGroup: (group: readonly string[], done: (error: DiskError | null) => void) => void;
+  /** This server starts the cluster in its directory. */
+  readonly start: () => void;
+  /** It joins this cluster instead. @param addresses of the servers that it has reached */
+  readonly join: (clusterId: string, addresses: readonly string[]) => void;
+}
+
+export interface RestoredStartRunnerDeps {
+  readonly transport: Transport;
+  /** Its `self` has this server's report. */
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly send: (peer: PeerId, message: ControlMessage) => boolean;
+  /** A server with this server's own key answers there. */
+  readonly ownKeyAt: (address: string) => void;
+  readonly fatal: (reason: string) => void;
+}
+
+/** The server at an address, or why none answered; null: it is this server. */
+type Answer = { readonly peer: PeerId; readonly handshake: Handshake } | string | null;
+
+/** The first start of one restored server. */
+export class RestoredStartRunner {
+  readonly #plan: RestoredPlan;
+  readonly #seeds: readonly string[];
+  readonly #deps: RestoredStartRunnerDeps;
+  readonly #answers = new Map<string, Answer>();
+  /** Peers that have had a link to this server. */
+  readonly #seen = new Set<PeerId>();
+  #timer: Timer | null = null;
+  #isStopped = false;
+  #waitingFor = 'other restored servers';
+  #hasConflict = false;
+
+  /** @param seeds PEERS, `host:port` */
+  constructor(plan: RestoredPlan, seeds: readonly string[], deps: RestoredStartRunnerDeps) {
+    this.#plan = plan;
+    this.#seeds = seeds;
+    this.#deps = deps;
+  }
+
+  /** Begins, once the network is open. */
+  start(): void {
+    for (const address of this.#seeds) this.#dial(address);
+    this.#tickAfter(this.#seeds.length > 0 ? tickMillis : searchMillis);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** One line. */
+  get waitingFor(): string {
+    return this.#waitingFor;
+  }
+
+  /** Whether it only waits for servers that are not started yet. */
+  get isEarly(): boolean {
+    return !this.#hasConflict;
+  }
+
+  /** A link to this peer is up. */
+  seen(peer: PeerId): void {
+    if (this.#seen.size < addressesMax) this.#seen.add(peer);
+  }
+
+  /** mDNS found a server. With PEERS, it does not count. */
+  discovered(addresses: readonly string[]): void {
+    if (this.#seeds.length === 0) for (const address of addresses) this.#dial(address);
+  }
+
+  #tickAfter(millis: number): void {
+    if (!this.#isStopped) this.#timer = this.#deps.clock.after(millis, () => this.#tick());
+  }
+
+  #tick(): void {
+    const { peers } = this.#deps;
+    const reached = this.#reached();
+    this.#introduce(reached);
+    const step = restoredStep({
+      name: peers.self.name,
+      own: peers.self.restored as RestoredReport,
+      expect: this.#plan.expect,
+      unanswered: this.#seeds.flatMap((address) => {
+        const answer = this.#answers.get(address);
+        return typeof answer === 'string' ? answer : [];
+      }),
+      servers: [...reached.values()],
+    });
+    switch (step.kind) {
+      case 'start':
+        return this.#plan.start();
+      case 'join':
+        return this.#plan.join(
+          step.clusterId,
+          [...reached.keys()].flatMap((peer) => peers.addressesOf(peer)),
+        );
+      case 'report':
+        return this.#report(step.group);
+      default:
+        this.#log(step.waitingFor, step.kind === 'conflict');
+        return this.#tickAfter(tickMillis);
+    }
+  }
+
+  /** The servers that have a link to this one, or have answered at an address. */
+  #reached(): ReadonlyMap<PeerId, ReachedServer> {
+    const { peers, transport } = this.#deps;
+    const reached = new Map<PeerId, ReachedServer>();
+    const add = (peer: PeerId, handshake: Handshake | undefined, isSeed: boolean): void => {
+      if (handshake === undefined || reached.get(peer)?.isSeed === true) return;
+      const { name, clusterId, formerClusterId = null, restored = null } = handshake;
+      reached.set(peer, { name, clusterId: clusterId ?? formerClusterId, restored, isSeed });
+    };
+    for (const peer of this.#seen) {
+      if (transport.isLinked(peer)) add(peer, peers.peerHandshake(peer), false);
+      else this.#seen.delete(peer);
+    }
+    for (const [address, answer] of this.#answers) {
+      if (answer === null || typeof answer === 'string') continue;
+      const handshake = peers.peerHandshake(answer.peer) ?? answer.handshake;
+      add(answer.peer, handshake, this.#seeds.includes(address));
+    }
+    return reached;
+  }
+
+  /** All restored servers must reach one another, even if PEERS name only some. */
+  #introduce(reached: ReadonlyMap<PeerId, ReachedServer>): void {
+    const { peers, send } = this.#deps;
+    const known = [...reached]
+      .filter(([, { clusterId }]) => clusterId === null)
+      .map(([peerId]) => ({ peerId, addresses: peers.addressesOf(peerId) }));
+    peers.keepForNow(known);
+    for (const [peer, { restored }] of reached) {
+      if (restored !== null) send(peer, { type: 'peers', peers: known });
+    }
+    for (const address of peers.unlinkedAddresses()) this.#dial(address);
+  }
+
+  #report(group: readonly string[]): void {
+    const { peers, fatal } = this.#deps;
+    this.#plan.saveGroup(group, (error) => {
+      if (error !== null) return fatal(`identity not written: ${error.message}`);
+      peers.reportRestored({ ...(peers.self.restored as RestoredReport), group });
+      this.#tickAfter(0);
+    });
+  }
+
+  #log(waitingFor: string, isConflict: boolean): void {
+    const { log } = this.#deps;
+    const line = isConflict ? `an operator, because ${waitingFor}` : waitingFor;
+    if (line === this.#waitingFor) return;
+    this.#waitingFor = line;
+    this.#hasConflict = isConflict;
+    if (isConflict) log.error({ reason: waitingFor }, 'the restored cluster cannot start');
+    else log.info({ waitingFor }, 'restored; looking for other restored servers');
+  }
+
+  /** Dials an address from now on. */
+  #dial(address: string): void {
+    if (this.#answers.has(address) || this.#answers.size >= addressesMax) return;
+    this.#answers.set(address, `${address}: no answer yet`);
+    void this.#probe(address);
+  }
+
+  async #probe(address: string): Promise<void> {
+    const { transport, clock, ownKeyAt } = this.#deps;
+    if (this.#isStopped) return;
+    const giveUp = new AbortController();
+    const timer = clock.after(probeMillisMax, () => giveUp.abort());
+    const answer = await transport.probe(address, giveUp.signal).catch((error: Error) => {
+      return isOwnKey(error) ? null : error.message;
+    });
+    timer.cancel();
+    this.#answers.set(address, answer);
+    if (this.#isStopped) return;
+    if (answer === null) ownKeyAt(address);
+    else clock.after(probePauseMillis, () => void this.#probe(address));
+  }
+}

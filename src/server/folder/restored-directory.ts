@@ -1,0 +1,126 @@
+/**
+ * A restored data directory at its first start. Its log is open, but unused, until the server knows
+ * whether it starts this cluster or joins another one (replica/join/restored-start-runner.ts).
+ *
+ * Invariant: the identity loses the mark `restored` before the cluster runs. So a log that may have
+ * accepted a write is never set aside here, after whatever crash.
+ */
+
+import type { Log } from '../../base/log.js';
+import type { Membership } from '../../raft/types.js';
+import type { OpenedLog } from '../../replica/data-folder.js';
+import type { ReplicaOptions } from '../../replica/replica.js';
+import type { RestoredReport } from '../../wire/peer/handshake.js';
+import type { ServerConfig } from '../config.js';
+import type { OpenFolder } from './data-folder.js';
+import { finished } from './disk-faults.js';
+
+export interface RestoredDirectoryDeps {
+  readonly folder: OpenFolder;
+  readonly log: Log;
+  /** The server may run as the only member of the restored cluster. */
+  readonly started: (place: Membership, opened: OpenedLog) => void;
+  /** The log is set aside: the server must start over, and join at these addresses. */
+  readonly setAside: (addresses: readonly string[]) => void;
+  readonly fatal: (reason: string) => void;
+}
+
+/** A restored directory whose server may not be the only restored one. */
+export class RestoredDirectory {
+  /** What the replica needs to look for the others. */
+  readonly options: Required<Pick<ReplicaOptions, 'seeds' | 'restored'>>;
+  /** What the handshakes of this server say about it. */
+  readonly self: Pick<ReplicaOptions['self'], 'restored'>;
+  readonly #place: Membership;
+  readonly #deps: RestoredDirectoryDeps;
+  /** Null while the log is closed, and once a member has it. */
+  #opened: OpenedLog | null = null;
+  /** The last write to the directory. */
+  #writing: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  /** Null if the server starts at once: it was not just restored, cannot meet another server, or
+   * has --leader. */
+  static of(config: ServerConfig, deps: RestoredDirectoryDeps): RestoredDirectory | null {
+    const { membership, restored } = deps.folder.identity;
+    if (membership === null || restored === undefined || config.leader) return null;
+    const seeds = config.peers.length > 0 ? config.peers : restored.peers;
+    const isAlone = seeds.length === 0 && !config.mdns && restored.group.length <= 1;
+    if (isAlone) return null;
+    const report = {
+      clusterId: membership.clusterId,
+      index: restored.index,
+      group: restored.group,
+    };
+    return new RestoredDirectory(membership, report, { ...config, peers: seeds }, deps);
+  }
+
+  private constructor(
+    place: Membership,
+    report: RestoredReport,
+    { peers, expect }: ServerConfig,
+    deps: RestoredDirectoryDeps,
+  ) {
+    this.#place = place;
+    this.#deps = deps;
+    this.self = { restored: report };
+    this.options = {
+      seeds: peers,
+      restored: {
+        expect,
+        saveGroup: (group, done) => {
+          const saved = finished((written) => deps.folder.saveGroup(group, written));
+          this.#write(saved, () => done(null));
+        },
+        start: () => this.#start(),
+        join: (clusterId, addresses) => this.#join(clusterId, addresses),
+      },
+    };
+  }
+
+  /** Takes the open log, which has shown that the directory is intact and this server's. */
+  hold(opened: OpenedLog): void {
+    this.#opened = opened;
+  }
+
+  /** Waits for the last write, and closes the log unless a member has it. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#writing;
+    await this.#closeLog();
+  }
+
+  #start(): void {
+    const { folder, log, started } = this.#deps;
+    const unmarked = finished((done) => folder.saveMembership(this.#place, done));
+    this.#write(unmarked, () => {
+      const opened = this.#opened as OpenedLog;
+      this.#opened = null;
+      log.info({ clusterId: this.#place.clusterId.slice(0, 12) }, 'started the restored cluster');
+      started(this.#place, opened);
+    });
+  }
+
+  #join(clusterId: string, addresses: readonly string[]): void {
+    const { folder, log, setAside } = this.#deps;
+    const event = 'a cluster has started from the same backup: this server joins it';
+    log.info({ clusterId: clusterId.slice(0, 12) }, event);
+    const moved = this.#closeLog().then(() => folder.setAside({ ...this.#place, clusterId }));
+    this.#write(moved, () => setAside(addresses));
+  }
+
+  /** Goes on after a write, unless the server is being stopped. */
+  #write(write: Promise<unknown>, then: () => void): void {
+    this.#writing = write
+      .then(() => {
+        if (!this.#isClosed) then();
+      })
+      .catch((error: Error) => this.#deps.fatal(`the restored server fails: ${error.message}`));
+  }
+
+  async #closeLog(): Promise<void> {
+    const opened = this.#opened;
+    this.#opened = null;
+    if (opened !== null) await new Promise<void>((closed) => opened.store.close(closed));
+  }
+}
