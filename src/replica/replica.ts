@@ -47,6 +47,7 @@ import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js'
 import { CatchUp } from './join/catch-up.js';
 import { ClusterFormation, type NewPlace } from './join/cluster-formation.js';
 import { PeerSearch } from './join/peer-search.js';
+import type { RestoredPlan } from './join/restored-start-runner.js';
 import { VoteReport } from './join/vote-report.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
@@ -72,6 +73,8 @@ export interface ReplicaOptions {
   readonly createsAlone?: boolean;
   /** Whether the transport searches the local network. @default false */
   readonly usesMdns?: boolean;
+  /** For the first start after a restore, with `self.restored`. @default another start */
+  readonly restored?: RestoredPlan;
   /** A random id of this process. @default not reported */
   readonly run?: string;
   readonly gossip?: Partial<GossipOptions>;
@@ -277,9 +280,9 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   #makeFormation(): ClusterFormation {
-    const { seeds, createsAlone = false, usesMdns = false } = this.#options;
+    const { seeds, createsAlone = false, usesMdns = false, restored } = this.#options;
     return new ClusterFormation(
-      { seeds, createsAlone, usesMdns },
+      { seeds, createsAlone, usesMdns, restored },
       {
         ...this.#deps,
         bootstrapRunner: this.#bootstrapRunner,

@@ -8,6 +8,7 @@ import { randomInt } from 'node:crypto';
 import type { Log } from '../base/log.js';
 import { Meters } from '../base/meters.js';
 import { Rng } from '../base/rng.js';
+import type { Signer } from '../base/signer.js';
 import type { Usage } from '../base/usage.js';
 import { Timeline } from '../front/console/timeline.js';
 import { machineVersions } from '../machine/versions.js';
@@ -15,7 +16,7 @@ import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
 import type { Membership } from '../raft/types.js';
 import type { OpenedLog } from '../replica/data-folder.js';
-import { Replica, type ReplicaDeps } from '../replica/replica.js';
+import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
 import { backgroundClock, nodeClock } from '../transport/api/node-clock.js';
 import { peerIdOfKey } from '../transport/api/peer-key.js';
 import { createSigner } from '../transport/api/signer.js';
@@ -30,9 +31,11 @@ import { EtcdUpkeep } from './etcd-upkeep.js';
 import { bootstrapAlone, randomHex, sha256 } from './folder/bootstrap.js';
 import { CopyDetector } from './folder/copy-detector.js';
 import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
+import { finished } from './folder/disk-faults.js';
 import { diskUse } from './folder/disk-use.js';
 import { markRanTwice } from './folder/ran-twice.js';
 import { repairFolder, seedsOf } from './folder/repair.js';
+import { RestoredDirectory } from './folder/restored-directory.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { LocalDialer } from './local-dialer.js';
@@ -191,6 +194,7 @@ class RunningServer implements ServerRun {
   readonly #upkeep: EtcdUpkeep;
   readonly #fronts: RunSurroundings['fronts'];
   readonly #loopDelay = new LoopDelay();
+  readonly #restored: RestoredDirectory | null;
   #end: (end: ServerRunEnd) => void = () => {};
   #stopping: Promise<void> | null = null;
   #isDistrusted = false;
@@ -213,41 +217,15 @@ class RunningServer implements ServerRun {
     });
     const clock = nodeClock;
     const rng = new Rng(randomInt(2 ** 47));
-    const { cluster: clusterName } = config;
     const signer = createSigner(folder.identity.privateKey);
-    const bootstrap = {
-      expect: bootstrapsTogether(config) ? config.expect : null,
-      signed: folder.signed,
-      signer,
-      hash: sha256,
-      store: folder,
-      randomHex,
-    };
-    // An evicted server creates no cluster and joins no other one, whatever its settings are.
-    const { former } = folder.identity;
     const gossipRng = new Rng(randomInt(2 ** 47));
     const loopDelayMillis = (): number => this.#loopDelay.millis();
     const run = randomHex(runIdBytes);
     this.#transport = this.#network(surroundings, { seed: rng.uint32(), run: run });
     const copies = this.#copyDetector();
+    this.#restored = this.#restoredDirectory();
     this.#replica = new Replica(
-      {
-        member: memberOptions(config, folder.segmentBytes),
-        self: {
-          clusterName,
-          incarnation: folder.identity.incarnation,
-          name: config.id,
-          version: programVersion(),
-          ...(former === undefined ? {} : { formerClusterId: former.clusterId }),
-        },
-        zone: config.zone,
-        seeds: former === undefined ? config.peers : seedsOf(config, folder, others),
-        book: folder.addresses,
-        ...(former === undefined ? { bootstrap } : {}),
-        createsAlone: this.#createsAlone,
-        usesMdns: config.mdns,
-        run,
-      },
+      { ...this.#replicaOptions(others, signer), run },
       {
         clock,
         rng,
@@ -271,6 +249,39 @@ class RunningServer implements ServerRun {
     if (config.secret === null) warnOfOpenPeers(this.#replica, this.#log);
     this.#upkeep = new EtcdUpkeep(config, this.#replica, backgroundClock);
     this.#upkeep.start();
+  }
+
+  /** @param others addresses of the members that the last run knew */
+  #replicaOptions(others: readonly string[], signer: Signer): ReplicaOptions {
+    const config = this.#config;
+    const folder = this.#folder;
+    const bootstrap = {
+      expect: bootstrapsTogether(config) ? config.expect : null,
+      signed: folder.signed,
+      signer,
+      hash: sha256,
+      store: folder,
+      randomHex,
+    };
+    // An evicted server creates no cluster and joins no other one, whatever its settings are.
+    const { former } = folder.identity;
+    return {
+      member: memberOptions(config, folder.segmentBytes),
+      self: {
+        clusterName: config.cluster,
+        incarnation: folder.identity.incarnation,
+        name: config.id,
+        version: programVersion(),
+        ...(former === undefined ? {} : { formerClusterId: former.clusterId }),
+        ...this.#restored?.self,
+      },
+      zone: config.zone,
+      seeds: former === undefined ? config.peers : seedsOf(config, folder, others),
+      book: folder.addresses,
+      ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
+      createsAlone: this.#createsAlone,
+      usesMdns: config.mdns,
+    };
   }
 
   #network(
@@ -310,6 +321,21 @@ class RunningServer implements ServerRun {
       host: hostOf(one),
       port: portOf(one),
     }));
+  }
+
+  #restoredDirectory(): RestoredDirectory | null {
+    return RestoredDirectory.of(this.#config, {
+      folder: this.#folder,
+      log: this.#log,
+      started: (place, opened) => {
+        this.#replica.stopJoining();
+        this.#replica.found(place, opened);
+      },
+      setAside: (addresses) => {
+        void this.#stop({ reason: 'evicted', message: 'stopped' }, addresses);
+      },
+      fatal: this.#fatal,
+    });
   }
 
   #copyDetector(): CopyDetector {
@@ -356,6 +382,13 @@ class RunningServer implements ServerRun {
     const { membership } = this.#folder;
     if (membership !== null) {
       const opened = await this.#folder.openLog(membership);
+      if (this.#restored !== null) {
+        this.#restored.hold(opened);
+        return this.#replica.start(null);
+      }
+      if (this.#folder.identity.restored !== undefined) {
+        await finished((done) => this.#folder.saveMembership(membership, done));
+      }
       return this.#replica.start({ place: membership, opened });
     }
     const { leader, mdns, host, port } = this.#config;
@@ -373,7 +406,7 @@ class RunningServer implements ServerRun {
   async abandon(): Promise<void> {
     for (const front of this.#fronts.all) front.leave();
     this.#upkeep.stop();
-    await this.#replica.stop().catch(() => {});
+    await Promise.all([this.#restored?.close(), this.#replica.stop().catch(() => {})]);
     this.#loopDelay.stop();
   }
 
@@ -381,18 +414,19 @@ class RunningServer implements ServerRun {
     return this.#stop({ reason: 'stopped', message: 'stopped' });
   }
 
-  #stop(end: Omit<ServerRunEnd, 'others'>): Promise<void> {
-    this.#stopping ??= this.#stopOnce(end);
+  /** @param more addresses for the next run, besides those of members */
+  #stop(end: Omit<ServerRunEnd, 'others'>, more: readonly string[] = []): Promise<void> {
+    this.#stopping ??= this.#stopOnce(end, more);
     return this.#stopping;
   }
 
-  async #stopOnce(end: Omit<ServerRunEnd, 'others'>): Promise<void> {
+  async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
     // A member with a wrong state must stop answering at once, so it does not transfer leadership.
     if (end.reason !== 'damaged') await this.#handOver();
     this.#upkeep.stop();
-    const others = this.#replica.otherAddresses();
+    const others = [...more, ...this.#replica.otherAddresses()];
     for (const front of this.#fronts.all) front.leave();
-    await this.#replica.stop();
+    await Promise.all([this.#restored?.close(), this.#replica.stop()]);
     this.#loopDelay.stop();
     if (end.reason === 'stopped') this.#log.info({}, end.message);
     this.#end({ ...end, others });
@@ -482,10 +516,7 @@ function bootstrapsTogether({ expect }: ServerConfig): boolean {
   return expect !== null && expect > 1;
 }
 
-function memberOptions(
-  config: ServerConfig,
-  segmentBytes: number,
-): ConstructorParameters<typeof Replica>[0]['member'] {
+function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptions['member'] {
   const tickMillis = config.heartbeatInterval / ticksPerHeartbeat;
   const electionTicksMin = Math.round(config.electionTimeoutMin / tickMillis);
   const electionTicksMax = Math.max(

@@ -10,7 +10,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
-import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.js';
 import { sample } from '../soak.js';
@@ -63,7 +62,7 @@ test(
     });
     const ended = once(append, 'exit');
     // When the pipe has taken a part, the last thousands of its lines are still on their way.
-    const write = promisify<string>(append.stdin.write.bind(append.stdin));
+    const write = (text: string) => new Promise((taken) => append.stdin.write(text, taken));
     const part = (at: number): string =>
       `${lines.slice(at * 25_000, (at + 1) * 25_000).join('\n')}\n`;
     for (const at of [0, 1]) {

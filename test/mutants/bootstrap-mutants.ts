@@ -138,7 +138,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     name: 'new-cluster-is-advised-beside-one',
     traps: [],
     file: 'src/replica/join/cluster-join.ts',
-    from: " && !this.#hasFound('member') && !this.#hasFound('foreign')",
+    from: " && !this.#hasFound('member', 'restored', 'foreign')",
     to: '',
     killer: { file: 'replica/cluster-join.test.ts', test: 'rejects this server' },
     why: 'the operator is told to create a cluster although one exists',

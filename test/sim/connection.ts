@@ -32,7 +32,8 @@ export type Packet =
   | {
       readonly kind: 'refused';
       readonly reason: string;
-      readonly peer: PeerId /** Of the sender, unless it has sent one before. */;
+      readonly peer: string;
+      /** Of the sender, unless it has sent one before. */
       readonly handshake: Handshake | undefined;
     };
 

@@ -31,6 +31,7 @@ export const clusterRelations = [
 export const startupStates = [
   /** It will create a cluster, unless it finds one. */
   'searching',
+  /** It writes a new cluster to its disk, or is about to start a restored one. */
   'creating',
   /** It has found a cluster, and asks to be admitted. */
   'joining',

@@ -62,7 +62,7 @@ export interface ClusterDiscoveryDeps {
   readonly join: (cluster: FoundCluster, addresses: readonly string[]) => void;
   /** @param others clusters of the same name that this server does not join */
   readonly create: (others: readonly FoundCluster[]) => void;
-  /** `question` may have changed. */
+  /** `waitingFor` or `question` may have changed. */
   readonly changed: () => void;
 }
 
@@ -82,6 +82,8 @@ export class ClusterDiscovery {
   readonly #asked = new Map<number, { readonly peer: PeerId; end(answer: Answer | null): void }>();
   /** The clusters among which the operator must choose. */
   #choices: readonly FoundCluster[] = [];
+  /** The servers that were about to start a cluster at the last look. */
+  #creators: readonly string[] = [];
   #phase: 'new' | 'running' | 'stopped' = 'new';
 
   constructor(options: ClusterDiscoveryOptions, deps: ClusterDiscoveryDeps) {
@@ -105,6 +107,13 @@ export class ClusterDiscovery {
     this.#phase = 'stopped';
     this.#choices = [];
     for (const { end } of [...this.#asked.values()]) end(null);
+  }
+
+  /** One line: what it waits for while there is no `question`. */
+  get waitingFor(): string {
+    if (this.#creators.length === 0) return 'a cluster to join; if there is none, it creates one';
+    const create = 'to create a new one instead, start it with --leader (make: LEADER=1)';
+    return `the cluster that ${this.#creators.join(', ')} is about to start; ${create}`;
   }
 
   /** What the operator must decide, one line; null: nothing. */
@@ -171,6 +180,10 @@ export class ClusterDiscovery {
     const isIncomplete = [...this.#servers.values()].some(
       (one) => one.silentLooks > 0 && !isGone(one),
     );
+    const earlierCreators = this.#creators;
+    this.#creators = others.filter(({ state }) => state === 'creating').map(({ name }) => name);
+    // A restored server may wait for its peers for a long time.
+    if (this.#creators.some((name) => earlierCreators.includes(name))) this.#deps.changed();
     this.#take(firstStep({ self, clusters: [...this.#clusters.values()], others, isIncomplete }));
   }
 

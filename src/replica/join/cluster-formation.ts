@@ -7,6 +7,8 @@
  *                    (BootstrapRunner). With PEERS it does both with these servers only
  *   neither          it joins the cluster on its network, or creates one (ClusterDiscovery)
  *
+ * A restored server first decides whether it starts its own cluster (RestoredStartRunner).
+ *
  * The first way that succeeds writes the membership to disk. Then this part ends.
  *
  * Invariants: the membership is on disk, log first and identity last, before anything else uses it.
@@ -31,6 +33,7 @@ import type { Peers } from '../peers.js';
 import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
 import { ClusterDiscovery } from './cluster-discovery.js';
 import { ClusterJoin, type Joined } from './cluster-join.js';
+import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
 
 /** A membership, with the log that was created for it. */
 export interface NewPlace {
@@ -47,6 +50,8 @@ export interface ClusterFormationOptions {
   /** Whether it was started to create a cluster by itself. */
   readonly createsAlone: boolean;
   readonly usesMdns: boolean;
+  /** @default its directory is empty */
+  readonly restored?: RestoredPlan | undefined;
 }
 
 export interface ClusterFormationDeps {
@@ -80,6 +85,7 @@ export class ClusterFormation {
   #hasMetCluster = false;
   readonly #line = new WaitingMessage();
   #bootstrapWord = '';
+  readonly #restored: RestoredStartRunner | undefined;
 
   constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps) {
     this.#options = options;
@@ -90,6 +96,8 @@ export class ClusterFormation {
       create: (others) => this.#create(others),
       changed: () => this.#say(),
     });
+    const { restored, seeds } = options;
+    this.#restored = restored && new RestoredStartRunner(restored, seeds, deps);
   }
 
   get #bootstrapRunner(): BootstrapRunner | null {
@@ -98,6 +106,7 @@ export class ClusterFormation {
 
   /** Begins to look for a cluster, once the network is open. */
   start(): void {
+    if (this.#restored !== undefined) return this.#restored.start();
     const { seeds, createsAlone } = this.#options;
     if (createsAlone) {
       this.#deps.log.info({}, 'looking for a cluster to join');
@@ -168,13 +177,15 @@ export class ClusterFormation {
   stop(): void {
     this.#isStopped = true;
     this.#clusterDiscovery.stop();
+    this.#restored?.stop();
     this.#clusterJoin?.stop();
     this.#clusterJoin = null;
   }
 
   /** What this server tells another one that looks for a cluster. */
   get state(): StartupState {
-    if (this.#isStopped) return 'creating';
+    // No empty cluster may be created beside a restored one that is about to start.
+    if (this.#isStopped || this.#restored !== undefined) return 'creating';
     if (!this.#options.createsAlone) return 'waiting';
     if (this.#clusterJoin !== null) return 'joining';
     return this.#clusterDiscovery.question === null ? 'searching' : 'waiting';
@@ -183,15 +194,17 @@ export class ClusterFormation {
   /** Whether it has met no cluster, and only waits for founding members that are not started yet.
    * False without EXPECT: then the cluster should exist already. */
   get isEarly(): boolean {
+    if (this.#restored !== undefined) return this.#restored.isEarly;
     const isBootstrap = this.#clusterJoin !== null && this.#bootstrapRunner?.isActive === true;
     return isBootstrap && !this.#hasMetCluster && !this.#clusterJoin?.metUnknownPeers;
   }
 
   /** One line, or null once there is nothing to wait for. */
   waitingFor(): string | null {
+    if (this.#restored !== undefined) return this.#restored.waitingFor;
     if (this.#isStopped) return null;
     if (this.#question !== null) return this.#question;
-    if (this.#clusterJoin === null) return 'a cluster to join; if there is none, it creates one';
+    if (this.#clusterJoin === null) return this.#clusterDiscovery.waitingFor;
     if (this.#bootstrapRunner?.isActive === true) return this.#parts(this.#clusterJoin).join('; ');
     const waitingFor = this.#clusterJoin.waitingFor();
     if (this.#options.createsAlone) {
@@ -229,6 +242,7 @@ export class ClusterFormation {
 
   seen(peer: PeerId, handshake: Handshake | undefined): void {
     if (handshake === undefined) return;
+    this.#restored?.seen(peer);
     if (!this.#counts(peer)) return;
     if (handshake.clusterId !== null) this.#hasMetCluster = true;
     this.#bootstrapRunner?.seen(peer, handshake);
@@ -252,6 +266,7 @@ export class ClusterFormation {
 
   /** A server is on the network. With PEERS, it is not asked to admit this one. */
   discovered(peer: PeerId, addresses: readonly string[]): void {
+    this.#restored?.discovered(addresses);
     this.#clusterDiscovery.found(peer, addresses);
     if (this.#options.seeds.length === 0) this.#clusterJoin?.discovered(addresses);
   }

@@ -36,7 +36,7 @@ const secondAnswerMillisMax = 500;
 interface Finding {
   /** `foreign`: another program, or a server that rejects the handshake. `waiting`: a server that
    * has no cluster either. */
-  readonly kind: 'unreachable' | 'foreign' | 'waiting' | 'member';
+  readonly kind: 'unreachable' | 'foreign' | 'waiting' | 'restored' | 'member';
   /** One line. */
   readonly text: string;
 }
@@ -164,7 +164,7 @@ export class ClusterJoin {
 
   /** Whether servers without a cluster answer, and nothing shows that a cluster exists. */
   get metOnlyWaitingPeers(): boolean {
-    return this.#hasFound('waiting') && !this.#hasFound('member') && !this.#hasFound('foreign');
+    return this.#hasFound('waiting') && !this.#hasFound('member', 'restored', 'foreign');
   }
 
   /** Whether a server of another cluster, or another program, answers at an address. */
@@ -172,8 +172,8 @@ export class ClusterJoin {
     return this.#hasFound('foreign');
   }
 
-  #hasFound(wanted: Finding['kind']): boolean {
-    return [...this.#findings.values()].some(({ kind }) => kind === wanted);
+  #hasFound(...kinds: readonly Finding['kind'][]): boolean {
+    return [...this.#findings.values()].some(({ kind }) => kinds.includes(kind));
   }
 
   #addresses(): readonly string[] {
@@ -202,7 +202,7 @@ export class ClusterJoin {
   #roundEnded(): void {
     this.#running = false;
     if (this.#stopped) return;
-    if (!this.#hasFound('member')) this.#deps.foundNone();
+    if (!this.#hasFound('member', 'restored')) this.#deps.foundNone();
     if (this.#stopped) return;
     this.#deps.say();
     this.#timer = this.#deps.clock.after(this.#pauseMillis, () => this.#round());
@@ -249,8 +249,14 @@ export class ClusterJoin {
       this.#deps.met(peer, handshake);
       const { name: server, clusterId } = handshake;
       if (clusterId === null) {
-        const text = `${server} has not joined a cluster yet`;
-        this.#findings.set(address, { kind: 'waiting', text });
+        const finding: Finding =
+          handshake.restored === undefined
+            ? { kind: 'waiting', text: `${server} has not joined a cluster yet` }
+            : {
+                kind: 'restored',
+                text: `${server} is restored, and has not started its cluster yet`,
+              };
+        this.#findings.set(address, finding);
         return null;
       }
       // Why it did not admit this server says more than that it is there.
