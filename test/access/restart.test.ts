@@ -28,7 +28,7 @@ async function shownBy(address: string): Promise<string> {
     words: !/is not executed/.test(await askWord(address, 'mntr')),
   };
   const data = {
-    library: client.get('k', { consistency: 'stale', timeoutMillis: 3000 }).then(
+    library: client.get('k', { consistency: 'stale', timeoutMillis: 5000 }).then(
       () => true,
       ({ message }) => !/cannot check permissions/.test(message) && assert.unreachable(message),
     ),

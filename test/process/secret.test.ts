@@ -76,12 +76,11 @@ test('a closed cluster serves who has the secret, and tells the others in one li
     assert.is((await quorate(['status', ...target], { environment })).code, 0);
 
     const without = await quorate(['append', '-c', 'x', ...target]);
-    assert.is(without.code, 3);
-    const hint = /does not understand this client: it may need a secret \(--secret-file\)/;
-    assertLines(without.err, [hint]);
+    assert.is(without.code, 1);
+    assertLines(without.err, [/the server needs its secret \(--secret-file\)/]);
     const wrong = await quorate(['append', '-c', 'x', ...target, '--secret-file', otherFile]);
-    assert.is(wrong.code, 3);
-    assertLines(wrong.err, [/rejected the secret: it may have another one/]);
+    assert.is(wrong.code, 1);
+    assertLines(wrong.err, [/the secret is wrong: the server has another one/]);
     const warned = await first.says(refused);
     assert.match(String(warned['last']), /^127\.0\.0\.1:\d+$/);
     const none = await quorate(['append', '-c', 'x', ...target, '--secret-file', '/no/such']);
@@ -186,7 +185,7 @@ soak('the key is changed by rolling restarts, under load, and nothing is lost', 
     const late = await connect({ ...options, timeoutMillis: 1500, secret: oldKey }).catch(
       (error: Error) => error,
     );
-    assert.match(String(late), /may have another one/);
+    assert.match(String(late), /the secret is wrong/);
     await watcher.close();
   } finally {
     await servers.stopAll();
