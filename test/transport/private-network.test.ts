@@ -73,13 +73,13 @@ type Speaker = [who: string, client: NetworkSecret | null, server: NetworkSecret
 const speakers: Speaker[] = [
   ['one secret on both sides', secret, secret, /^a word$/],
   ['none on both sides', null, null, /^a word$/],
-  ['a client without', null, secret, /does not understand this client: it may need a secret/],
-  ['a client with another', old, secret, /rejected the secret: it may have another/],
-  ['a client with one, a server without', secret, null, /may have another one, or none/],
+  ['a client without', null, secret, /the server needs its secret/],
+  ['a client with another', old, secret, /the secret is wrong/],
+  ['a client with one, a server without', secret, null, /has another one, or none/],
   ['rotation: both know both', both.newFirst, both.oldFirst, /^a word$/],
   ['rotation: a client that is ahead', secret, both.oldFirst, /^a word$/],
   ['rotation: a client that is behind', old, both.newFirst, /^a word$/],
-  ['a client that speaks what is not known yet', both.newFirst, old, /may have another/],
+  ['a client that speaks what is not known yet', both.newFirst, old, /the secret is wrong/],
 ];
 
 for (const [who, client, server, expected] of speakers) {
