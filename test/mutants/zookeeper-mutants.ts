@@ -116,7 +116,7 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
     name: 'zk-any-user-ends-sessions',
     file: 'src/machine/auth/auth.ts',
     from: 'has(lease)) return false;',
-    to: 'has(wanted.lease)) return true;',
+    to: 'has(lease)) return true;',
     killer: { file: 'machine/auth.test.ts', test: 'only root ends a session' },
     why: 'a user without any permission releases the locks of all clients of ZooKeeper',
   },
