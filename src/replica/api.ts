@@ -224,7 +224,7 @@ export interface ReplicaApi {
   readonly auth: AuthBook | null;
   /** Whether `auth` may be older than the log that this server had at its start, or that it needs
    * to join. */
-  readonly isAuthPending: boolean;
+  isAuthPending(): boolean;
   /** Calls `changed` when they have changed, also by a snapshot, and before watches and follows get
    * what was applied later. @returns a function that ends this. */
   onAuthChanged(changed: () => void): () => void;

@@ -41,13 +41,8 @@ import { decodeMessage, encodeMessage } from '../wire/peer/message-codec.js';
 import { decodeForward, encodeForward } from '../wire/peer/peer-codec.js';
 import type { CommandOutcome, Outcome } from './api.js';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
-import {
-  type CoreNote,
-  Driver,
-  type DriverEvents,
-  type Refs,
-  type RefusedRequest,
-} from './consensus/driver.js';
+import { logNote } from './consensus/core-notes.js';
+import { Driver, type DriverEvents, type Refs, type RefusedRequest } from './consensus/driver.js';
 import { PendingAuth } from './consensus/pending-auth.js';
 import { Reads } from './consensus/reads.js';
 import { type ForwardPort, Requests } from './consensus/requests.js';
@@ -436,7 +431,10 @@ export class Member {
         listener.roleChanged(role, term, leader);
       },
       sendSnapshot: (to) => this.snapshots.snapshotSenders.order(to),
-      note: (note) => logNote(note, this.#deps),
+      note: (note) => {
+        if (note.event === 'campaign') listener.campaigned();
+        logNote(note, this.#deps.log, peers);
+      },
       ticked: () => {
         for (const part of this.#parts) part.ticked?.();
         listener.ticked(this.core.leader);
@@ -576,28 +574,3 @@ const installing: ErrorInfo = {
   message: 'this server is installing a snapshot of the leader: ask another one',
   retryAfterMillis: 200,
 };
-
-/** Events logged at debug level: intermediate steps, and what every failover causes. */
-const routine: ReadonlySet<string> = new Set([
-  'campaign',
-  'configuration entered',
-  'log cut',
-  'snapshot needed',
-  'transfer begun',
-]);
-
-/** Logs an event of the core, with the name of the member concerned. */
-function logNote(note: CoreNote, { log, peers, listener }: MemberDeps): void {
-  const fields = named(note.fields, peers);
-  if (note.event === 'campaign') listener.campaigned();
-  if (routine.has(note.event)) log.debug(fields, note.event);
-  else log.info(fields, note.event);
-}
-
-/** Adds the name for the member id in the fields, as `server`: `name` is this server's own. */
-function named(fields: CoreNote['fields'], peers: Pick<Peers, 'member'>): CoreNote['fields'] {
-  const id = fields['leader'] ?? fields['member'] ?? fields['to'] ?? fields['from'];
-  if (typeof id !== 'number' || id === noMember) return fields;
-  const server = peers.member(id)?.name;
-  return server === undefined ? fields : { ...fields, server };
-}

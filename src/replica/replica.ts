@@ -480,6 +480,7 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly whenRevision: ReplicaApi['whenRevision'] = (...words) =>
     this.#reads.whenRevision(...words);
   readonly onAuthChanged: ReplicaApi['onAuthChanged'] = (then) => this.#news.onAuthChanged(then);
+  readonly isAuthPending = (): boolean => this.#member?.pendingAuth.isPending === true;
   readonly onApplied: ReplicaApi['onApplied'] = (applied) => this.#news.onApplied(applied);
   readonly readRecords: ReplicaApi['readRecords'] = (...words) => this.#reads.readRecords(...words);
   readonly splitAt: ReplicaApi['splitAt'] = (...words) => this.#reads.splitAt(...words);
@@ -517,10 +518,6 @@ export class Replica implements ReplicaApi, UsageSource {
 
   get auth(): ReplicaApi['auth'] {
     return this.#member?.machine.auth ?? null;
-  }
-
-  get isAuthPending(): boolean {
-    return this.#member?.pendingAuth.isPending === true;
   }
 
   get znodes(): ReplicaApi['znodes'] {

@@ -42,8 +42,8 @@ async function underLock(
 test('a command under a lock knows its token, and its exit code is passed on', async () => {
   const stage = new CommandStage();
   const file = join(folder, 'reported');
-  const reported = `const { QUORATE_FENCE_KEY, QUORATE_FENCE_TOKEN } = process.env;
-    require('fs').writeFileSync(${JSON.stringify(file)}, QUORATE_FENCE_KEY + ' ' + QUORATE_FENCE_TOKEN);`;
+  const reported = `const { QUORATE_FENCE_KEY: key, QUORATE_FENCE_TOKEN: token } = process.env;
+    require('fs').writeFileSync(${JSON.stringify(file)}, key + ' ' + token);`;
   assert.equal(await underLock(stage, script(reported, 'process.exit(7)')), [[], 7]);
   const [key = '', token = ''] = readFileSync(file, 'utf8').split(' ');
   assert.is(key, `lock/backup//${token.padStart(16, '0')}`);

@@ -337,7 +337,7 @@ export class MemoryCluster implements ClientDialer {
       usages: () => [],
       znodes: machine.znodes,
       isStateFull: false,
-      isAuthPending: false,
+      isAuthPending: () => false,
       details: () => ({
         keys: machine.keyCount,
         streams: machine.streamCount,

@@ -47,6 +47,7 @@ class Cluster {
     const replica = {
       clusterId,
       auth: bench.machine.auth,
+      isAuthPending: () => false,
       get appliedIndex() {
         return bench.machine.appliedIndex;
       },
@@ -121,7 +122,7 @@ test('a server that has just started passes on no native change unchecked, and n
   }
 });
 
-test('a server that is cut off while authentication is turned on passes on nothing unchecked', () => {
+test('a server that is cut off while authentication begins passes on nothing unchecked', () => {
   const gate = new Cluster().server();
   gate.local.start();
   const sent: string[] = [];

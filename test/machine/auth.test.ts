@@ -301,7 +301,7 @@ test('the keys of a lease are checked once, however many puts of a transaction n
   assert.equal(asked, [1, 2]);
 });
 
-test('a session of ZooKeeper is not continued once its user may not have its ephemeral node', () => {
+test('a session of ZooKeeper cannot go on once its user may not have its ephemeral node', () => {
   const permission = { access: 'write', ...named('znodes', '/a') } as const;
   const rows: readonly (readonly [AuthChange, isRevoked: boolean, hasLoggedIn?: boolean])[] = [
     [{ kind: 'addRole', role: 'other' }, false],

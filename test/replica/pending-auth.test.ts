@@ -26,7 +26,8 @@ function start({ changes = {}, isOn = false, joinIndex = 0 }: Start) {
     const data = encodeCommand(
       change ? { op: 'changeAuth', tag: null, change } : { op: 'registerSession' },
     );
-    return { index, term: 1, timeMillis: 0, kind: 'command', data, configuration: null, encoded: null };
+    const place = { index, term: 1, timeMillis: 0 };
+    return { ...place, kind: 'command', data, configuration: null, encoded: null };
   };
   const reads: (() => void)[] = [];
   const machine = { appliedIndex: 1, auth: { state: { tokenKey: isOn ? enable.tokenKey : null } } };

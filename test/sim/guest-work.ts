@@ -102,9 +102,10 @@ export class GuestWork {
   #visitStarted(address: string, since: Index, clusterId: string): void {
     const client = this.#client(this.#processes[1], clusterId, [address]);
     const read = client.range(name, { consistency: 'stale', timeoutMillis: 1000 });
-    const done = (): void => {
+    const done = ({ revision }: { readonly revision: number }): void => {
       if (client.address !== address) return;
-      this.#was(true, 'keys', 'read at a server that had just started', [since, forEver]);
+      const end = this.#world.checkers.model.indexOfRevision(revision + 1) || forEver;
+      this.#was(true, 'keys', `read revision ${revision} after a start`, [since, end - 1]);
     };
     this.#when(
       read.finally(() => void client.close()),

@@ -110,7 +110,7 @@ export class Gate {
   /** Whether the applied permissions are the newest that this server has ever had. That is enough
    * for the status and for metrics, which matter most while there is no leader. */
   get knowsPermissions(): boolean {
-    return this.local.hasCaughtUp || !this.replica.isAuthPending;
+    return this.local.hasCaughtUp || !this.replica.isAuthPending();
   }
 
   /** Whether clients that must log in are let in. Each request is checked all the same. */

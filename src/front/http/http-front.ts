@@ -173,8 +173,8 @@ export class HttpFront implements Front {
   async #denial(path: string, { client, token }: Credentials): Promise<ErrorInfo | null> {
     const gate = this.#deps.gate();
     if (gate === null) {
-      const { auth, isAuthPending } = this.#served;
-      const isOpen = auth?.state.tokenKey == null && !isAuthPending && !client.needsLogin;
+      const isOff = this.#served.auth?.state.tokenKey == null && !this.#served.isAuthPending();
+      const isOpen = isOff && !client.needsLogin;
       return isOpen ? null : { code: 'STOPPING', message: 'this server is stopping' };
     }
     const [, basic] = /^Basic (.*)$/i.exec(token ?? '') ?? [];
