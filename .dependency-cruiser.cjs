@@ -145,7 +145,7 @@ const table = [
     name: 'front-grpc',
     from: 'front/grpc/',
     files: [...front, 'grpc/', 'http2/'],
-    node: ['http', 'net', 'zlib'],
+    node: ['http', 'net', 'stream', 'zlib'],
   },
   // The APIs know neither sockets nor Node: docs/adr/0070.
   ...['etcd', 'quorate'].map((api) => ({

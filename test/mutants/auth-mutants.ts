@@ -259,7 +259,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: native,
     from: 'if (!isAboutServers && !this.#gate.local.hasCaughtUp) return false;',
     to: '',
-    killer: inWorlds,
+    killer: atGate('no native change unchecked'),
     why: 'a server that has just started shows its snapshot to users who have lost their access',
   },
   {
