@@ -45,10 +45,13 @@ import { SelfReport } from './gossip/self-report.js';
 import { CloneAlarm } from './health/clone-alarm.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
-import { ClusterFormation, type NewPlace } from './join/cluster-formation.js';
+import {
+  ClusterFormation,
+  type ClusterFormationOptions,
+  type NewPlace,
+} from './join/cluster-formation.js';
 import { LostMembers } from './join/lost-members.js';
 import { PeerRediscovery } from './join/peer-rediscovery.js';
-import type { RestoredPlan } from './join/restored-start-runner.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
 import { Operator } from './operator.js';
@@ -58,21 +61,15 @@ import { clusterStatus, lastBackup } from './status.js';
 import { ChangeNotifier } from './watches/change-notifier.js';
 
 /** Settings of a replica. */
-export interface ReplicaOptions {
+export interface ReplicaOptions extends ClusterFormationOptions {
   readonly member: MemberOptions;
   readonly self: Omit<SelfIdentity, 'clusterId' | 'memberId' | 'machineVersion'>;
   /** The operator's name for its location. @default not set */
   readonly zone?: string | null;
-  /** Addresses at which to ask for a cluster, `host:port`. */
-  readonly seeds: readonly string[];
   /** Addresses of peers from earlier runs. */
   readonly book: readonly PeerAddresses[];
   /** The servers with which to create a cluster. @default it creates none with others */
   readonly bootstrap?: BootstrapPlan;
-  /** Whether it may create a cluster alone, unless an existing one misses it. @default false */
-  readonly createsAlone?: boolean;
-  /** For the first start after a restore, with `self.restored`. @default another start */
-  readonly restored?: RestoredPlan;
   /** A random id of this process. @default not reported */
   readonly run?: string;
   readonly gossip?: Partial<GossipOptions>;

@@ -18,6 +18,7 @@ import { restoreBackup } from '../../src/server/offline/restore-backup.js';
 import type { Server } from '../../src/server/server.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { freePort } from '../process/free-port.js';
+import { soak } from '../soak.js';
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-restored-'));
 const timeoutMillis = 40_000;
@@ -62,7 +63,7 @@ class Host {
 
   /** A status is computed on request, so there is no event to wait for. */
   async until(what: string, isSo: (status: ClusterStatus) => boolean): Promise<ClusterStatus> {
-    for (const end = Date.now() + timeoutMillis; ; await pause(20)) {
+    for (const end = Date.now() + timeoutMillis; ; await pause(100)) {
       const status = (this.server as Server).status();
       if (isSo(status)) return status;
       assert.ok(Date.now() < end, `${this.id}: ${what}: ${JSON.stringify(status)}`);
@@ -111,15 +112,18 @@ test.before(async () => {
 test.after.each(stopAll);
 test.after(() => fs.rmSync(root, { recursive: true, force: true }));
 
-test('servers that name each other wait for all, also over a restart, and form one cluster', async () => {
-  const all = await three('monday', 'monday', 'monday');
-  const [s1, s2, s3] = all;
-  await Promise.all([s1.start(all), s2.start(all)]);
-  assert.is((await s1.waitsFor(/an answer of all its peers/)).clusterId, null);
-  await s1.server?.stop();
-  await Promise.all([s3.start(all), s1.start(all)]);
-  await assertOneCluster(all, 'monday');
-});
+soak(
+  'servers that name each other wait for all, over a restart too, and form a cluster',
+  async () => {
+    const all = await three('monday', 'monday', 'monday');
+    const [s1, s2, s3] = all;
+    await Promise.all([s1.start(all), s2.start(all)]);
+    assert.is((await s1.waitsFor(/an answer of all its peers/)).clusterId, null);
+    await s1.server?.stop();
+    await Promise.all([s3.start(all), s1.start(all)]);
+    await assertOneCluster(all, 'monday');
+  },
+);
 
 test('with EXPECT, servers that name only the first one find each other', async () => {
   const all = await three('monday', 'monday', 'monday');
@@ -138,7 +142,7 @@ test('empty servers create no cluster beside a restored one, but join it', async
   await assertOneCluster(all, 'monday');
 });
 
-test('a server that is restored late joins, and gets the writes since', async () => {
+soak('a server that is restored late joins, and gets the writes since', async () => {
   const all = await three('monday', 'monday', 'monday');
   const [s1, s2, s3] = all;
   await s1.start(all, { leader: true });
@@ -161,7 +165,7 @@ test('servers with different backups say so, and keep their data', async () => {
   assert.is(await s1.value(), 'monday');
 });
 
-test('a directory that has accepted writes is never given up for a cluster of its backup', async () => {
+test('a directory that has accepted writes is never given up for another cluster', async () => {
   const [s1, s2] = await three('monday', 'monday');
   for (const host of [s1, s2]) {
     await host.start([]);
@@ -172,7 +176,7 @@ test('a directory that has accepted writes is never given up for a cluster of it
   assert.equal([await s1.value(), await s2.value()], ['s1', 's2']);
 });
 
-test('revisions and lease ids rise when an older backup is restored after a newer one', async () => {
+test('revisions and lease ids rise when the same or an older backup is restored', async () => {
   let before = [0, 0];
   for (const backup of ['tuesday', 'tuesday', 'monday']) {
     const host = await Host.of('s1', backup);

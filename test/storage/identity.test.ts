@@ -57,7 +57,9 @@ test('an identity comes back, and a folder without one has none', () => {
   const former = { clusterId: 'id-1', memberId: 3, log: 'put-out' };
   const fault = 'its state is wrong';
   const marked = { ...young, former, fault };
-  for (const identity of [young, grown, { ...young, former }, { ...grown, fault }, marked]) {
+  const restored = { clusterName: 'c', index: 7, peers: ['db2:2380'], group: ['a', 'b'] };
+  const special = [{ ...young, former }, { ...grown, fault }, marked, { ...grown, restored }];
+  for (const identity of [young, grown, ...special]) {
     save(disk, identity);
     assert.equal(load(disk), identity);
   }
@@ -103,7 +105,7 @@ test('every flipped bit and every cut of the file is noticed', () => {
 
 test('a newer format is refused as such, and missing fields are damage', () => {
   const rows: [string, string][] = [
-    ['{"format":4}', 'NEWER_FORMAT'],
+    ['{"format":5}', 'NEWER_FORMAT'],
     ['{"format":3}', 'DAMAGED'],
     ['{"format":3,"privateKey":"00","incarnation":"a","membership":null,"fault":7}', 'DAMAGED'],
     ['{}', 'NEWER_FORMAT'],

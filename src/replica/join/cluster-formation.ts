@@ -40,9 +40,9 @@ export interface NewPlace {
 export interface ClusterFormationOptions {
   /** Addresses to ask, `host:port`. */
   readonly seeds: readonly string[];
-  /** Whether it was started to create a cluster by itself. */
-  readonly createsAlone: boolean;
-  /** @default its directory is empty */
+  /** Whether it may create a cluster alone, unless an existing one misses it. @default false */
+  readonly createsAlone?: boolean;
+  /** For the first start after a restore. @default its directory is empty */
   readonly restored?: RestoredPlan | undefined;
 }
 
