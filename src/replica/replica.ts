@@ -45,9 +45,12 @@ import { SelfReport } from './gossip/self-report.js';
 import { CloneAlarm } from './health/clone-alarm.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
-import { ClusterFormation, type NewPlace } from './join/cluster-formation.js';
+import {
+  ClusterFormation,
+  type ClusterFormationOptions,
+  type NewPlace,
+} from './join/cluster-formation.js';
 import { PeerSearch } from './join/peer-search.js';
-import type { RestoredPlan } from './join/restored-start-runner.js';
 import { VoteReport } from './join/vote-report.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
@@ -58,23 +61,15 @@ import { clusterStatus, lastBackup } from './status.js';
 import { ChangeNotifier } from './watches/change-notifier.js';
 
 /** Settings of a replica. */
-export interface ReplicaOptions {
+export interface ReplicaOptions extends ClusterFormationOptions {
   readonly member: MemberOptions;
   readonly self: Omit<SelfIdentity, 'clusterId' | 'memberId' | 'machineVersion'>;
   /** The operator's name for its location. @default not set */
   readonly zone?: string | null;
-  /** Addresses at which to ask for a cluster, `host:port`. */
-  readonly seeds: readonly string[];
   /** Addresses of peers from earlier runs. */
   readonly book: readonly PeerAddresses[];
   /** The servers with which to create a cluster. @default it creates none with others */
   readonly bootstrap?: BootstrapPlan;
-  /** Whether it may create a cluster alone, unless it finds one to join. @default false */
-  readonly createsAlone?: boolean;
-  /** Whether the transport searches the local network. @default false */
-  readonly usesMdns?: boolean;
-  /** For the first start after a restore, with `self.restored`. @default another start */
-  readonly restored?: RestoredPlan;
   /** A random id of this process. @default not reported */
   readonly run?: string;
   readonly gossip?: Partial<GossipOptions>;
@@ -280,19 +275,15 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   #makeFormation(): ClusterFormation {
-    const { seeds, createsAlone = false, usesMdns = false, restored } = this.#options;
-    return new ClusterFormation(
-      { seeds, createsAlone, usesMdns, restored },
-      {
-        ...this.#deps,
-        bootstrapRunner: this.#bootstrapRunner,
-        peers: this.#peers,
-        refs: this.#refs,
-        send: (peer, message) => this.#control.send(peer, message),
-        became: (place) => this.#became(place),
-        ownKeyAt: (address) => this.#ownKeyAt(address),
-      },
-    );
+    return new ClusterFormation(this.#options, {
+      ...this.#deps,
+      bootstrapRunner: this.#bootstrapRunner,
+      peers: this.#peers,
+      refs: this.#refs,
+      send: (peer, message) => this.#control.send(peer, message),
+      became: (place) => this.#became(place),
+      ownKeyAt: (address) => this.#ownKeyAt(address),
+    });
   }
 
   #makeControl(): Control {

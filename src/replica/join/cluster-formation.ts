@@ -47,10 +47,11 @@ export interface NewPlace {
 export interface ClusterFormationOptions {
   /** Addresses to ask, `host:port`. */
   readonly seeds: readonly string[];
-  /** Whether it was started to create a cluster by itself. */
-  readonly createsAlone: boolean;
-  readonly usesMdns: boolean;
-  /** @default its directory is empty */
+  /** Whether it may create a cluster alone, unless it finds one to join. @default false */
+  readonly createsAlone?: boolean;
+  /** Whether the transport searches the local network. @default false */
+  readonly usesMdns?: boolean;
+  /** For the first start after a restore. @default its directory is empty */
   readonly restored?: RestoredPlan | undefined;
 }
 
