@@ -340,7 +340,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   /** Gives the owners of leases that are about to end time to reconnect after an outage. Only once
-   * for each renewal: otherwise repeated elections would keep the lease of a dead owner for ever. */
+   * for each renewal: otherwise repeated elections would keep a dead owner's lease for ever. */
   #extend(leaseMillis: number, graceMillis: number): void {
     for (const lease of this.#table.endingBefore(leaseMillis + graceMillis)) {
       if (lease.isExtended) continue;
