@@ -42,7 +42,7 @@ export function etcdVersionText(): string {
   return `etcd Version: ${etcdVersion}\nQuorate Version: ${programVersion()}\n`;
 }
 
-/** etcd's flags may have one dash. The parser would read `-trusted-ca-file=…` as our option `-t`. */
+/** etcd's flags may have one dash. The parser would read `-trusted-ca-file` as our `-t`. */
 export function withTwoDashes(words: readonly string[]): readonly string[] {
   return words.map((word) => word.replace(/^-(?=[a-z][a-z\d-]{2,}(?:=|$))/, '--'));
 }

@@ -46,7 +46,7 @@ export async function killLeader(options: GlobalOptions): Promise<void> {
   });
 }
 
-/** The server at the other end of the connections of `clientPid` to `address`; null: not visible. */
+/** The server at the other end of a client's connections to `address`; null: it is not visible. */
 export function serverProcess(files: OpenFiles, clientPid: number, address: string): number | null {
   const port = address.slice(address.lastIndexOf(':'));
   const own = files.get(clientPid) ?? [];
@@ -84,7 +84,7 @@ function filesInProc(): OpenFiles {
   return files;
 }
 
-/** An end of a connection in /proc/net/tcp. A listener on `::` shows IPv4 addresses with a prefix. */
+/** An end of a connection in /proc/net/tcp. For a listener on `::`, IPv4 has a prefix. */
 function endOf(text: string): string {
   const [host = '', port = ''] = text.split(':');
   return `${host.replace(/^0{16}FFFF0000/, '')}:${Number.parseInt(port, 16)}`;

@@ -157,7 +157,7 @@ export class ShellCommands {
     return `connected to ${client.address}`;
   }
 
-  /** Replaces names of members by their addresses. Other names are host names, and digits a port. */
+  /** Replaces names of members by their addresses. Other names are hosts; digits are a port. */
   async #addressesOf(targets: readonly string[]): Promise<readonly string[]> {
     const mayBeName = (target: string): boolean => !/[:/]|^[\d.]+$/.test(target);
     if (!targets.some(mayBeName)) return targets;

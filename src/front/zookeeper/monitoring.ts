@@ -68,7 +68,8 @@ const reports: Readonly<Record<string, (server: Monitored) => string>> = {
   srvr: (server) => `Zookeeper version: ${versionOf(server)}\n${summary(server)}`,
   stat: (server) => {
     const clients = listOf(server, (connection) => ` ${briefly(connection)})\n`);
-    return `Zookeeper version: ${versionOf(server)}\nClients:\n${clients}${askerLine(server)}\n${summary(server)}`;
+    const version = `Zookeeper version: ${versionOf(server)}`;
+    return `${version}\nClients:\n${clients}${askerLine(server)}\n${summary(server)}`;
   },
   cons: (server) => {
     const clients = listOf(server, (connection) => ` ${inFull(connection)})\n`);
