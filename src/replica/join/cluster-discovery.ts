@@ -47,8 +47,8 @@ type Answer = DiscoveryReply['answer'];
 export interface ClusterDiscoveryOptions {
   /** PEERS. If there are any, only a cluster that lists one of them is joined. */
   readonly seeds: readonly string[];
-  /** Without mDNS, only a cluster that misses this server is joined. */
-  readonly usesMdns: boolean;
+  /** Without mDNS, only a cluster that misses this server is joined. @default false */
+  readonly usesMdns?: boolean;
 }
 
 export interface ClusterDiscoveryDeps {
