@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '8f87c4cafba327661c10d5e7100c315e54aeaa23';
+const pinnedCommit = '26354d2627f42b5e4277fd204a98f4fe3e628ee4';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
