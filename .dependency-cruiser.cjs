@@ -59,7 +59,7 @@ const table = [
       'machine/snapshot/state-rows\\.ts',
       'membership/gossip/table\\.ts',
       'membership/planner/report\\.ts',
-      'membership/bootstrap/first-start\\.ts',
+      'membership/bootstrap/(?:first|restored)-start\\.ts',
       'transport/api/transport\\.ts',
     ],
   },

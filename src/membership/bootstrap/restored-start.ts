@@ -14,7 +14,6 @@
  */
 
 import { utf8Bytes } from '../../base/utf8.js';
-import type { RestoredReport } from '../../wire/peer/handshake.js';
 
 /** Hexadecimal digits at the end of a restored cluster's id that identify its backup. */
 const backupDigits = 24;
@@ -26,6 +25,16 @@ const groupBytesMax = 2048;
  * shows whether a cluster began with that backup. Both arguments have 64 hexadecimal digits. */
 export function restoredClusterId(random: string, backupDigest: string): string {
   return random.slice(0, -backupDigits) + backupDigest.slice(0, backupDigits);
+}
+
+/** The cluster that a restored server holds, and has not started. */
+export interface RestoredReport {
+  readonly clusterId: string;
+  /** The index at which its log begins. */
+  readonly index: number;
+  /** The names of the restored servers that it has heard of, sorted, with its own. Empty until it
+   * has reached all servers that it waits for. */
+  readonly group: readonly string[];
 }
 
 /** Another server, as its handshake describes it. */

@@ -3,6 +3,10 @@
  * wire compiles without a network's types; transport/api/transport.ts exports it again.
  */
 
+import type { RestoredReport } from '../../membership/bootstrap/restored-start.js';
+
+export type { RestoredReport };
+
 /** One run of a server, from its start to its end. */
 export interface ServerRun {
   /** Random, made at the start, 16 hexadecimal digits. Two handshakes with the same key but
@@ -10,17 +14,6 @@ export interface ServerRun {
   readonly word: string;
   /** Whether a link of this run has been up. */
   readonly heard: boolean;
-}
-
-/** The cluster that a restored server holds, and has not started (membership/bootstrap/
- * restored-start.ts). */
-export interface RestoredReport {
-  readonly clusterId: string;
-  /** The index at which its log begins. */
-  readonly index: number;
-  /** The names of the restored servers that it has heard of, sorted, with its own. Empty until it
-   * has reached all servers that it waits for. */
-  readonly group: readonly string[];
 }
 
 /** What a server reports about itself first on every link, and again whenever it changes. */
