@@ -3,6 +3,7 @@
  * data, or say why they cannot. No directory that has accepted a write is given up.
  */
 
+// long: many clusters that wait for each other
 // time limit: 180 s
 
 import * as fs from 'node:fs';

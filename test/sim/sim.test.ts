@@ -1,20 +1,15 @@
 /**
- * The simulator within `make test`. It runs seeds that once failed and some others, without any
- * violation. It also tests the simulator itself: the same seed gives exactly the same world in any
- * process.
+ * The simulator itself: the same seed gives exactly the same world in any process, and each kind of
+ * fault is drawn independently. worlds.test.ts runs more worlds.
  */
 
-// short: a sample of whole clusters
-// time limit: 900 s
+// short: it runs only a few worlds
+// time limit: 300 s
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../soak.js';
 import { runBatch } from './batch.js';
 import { drawsOf } from './chances.js';
-import { corpus, type SeedList } from './corpus.js';
-import { Marks, markNames } from './marks.js';
-import { replayCommand } from './replay.js';
 import { inMacroTask } from './scheduler.js';
 import {
   bootstrapClass,
@@ -31,15 +26,11 @@ import {
 } from './swarm.js';
 import { type RunOptions, type RunResult, runSeed } from './world.js';
 
-const seedsWanted = Number(process.env['SEEDS'] ?? 15);
-
 /** A seed whose world has a queue. */
 const queueSeed = 3;
 
 /** A seed whose world has clients of etcd. */
 const etcdSeed = 8;
-
-const batch = { seconds: 60, servers: null, without: [] } as const;
 
 function options(seed: number, given: Partial<RunOptions> = {}): RunOptions {
   return { seed, seconds: 20, servers: null, without: new Set(), traceLines: 0, ...given };
@@ -49,20 +40,15 @@ function draw(seed: number, without: readonly FaultClass[]): Swarm {
   return drawSwarm(drawsOf(seed), { servers: null, without: new Set(without) });
 }
 
-/** The last seed of each of the last lists. */
-function newest(lists: readonly SeedList[]): readonly SeedList[] {
-  const used = lists.filter(({ seeds }) => seeds.length > 0);
-  return used.slice(-5).map((list) => ({ ...list, seeds: list.seeds.slice(-1) }));
-}
-
 test('a seed gives the same world twice, and in another process', async () => {
   for (const seed of [queueSeed, etcdSeed]) {
     const once = await inMacroTask(() => runSeed(options(seed, { traceLines: 50 })));
     const again = await inMacroTask(() => runSeed(options(seed)));
+    assert.is(once.failure, null);
     assert.is(again.hash, once.hash);
     assert.is(again.steps, once.steps);
     const elsewhere: RunResult[] = [];
-    const alone = { ...batch, seconds: 20, seeds: [seed] };
+    const alone = { seconds: 20, servers: null, without: [], seeds: [seed] };
     await runBatch([alone], 1, (result) => elsewhere.push(result) > 0);
     assert.is(elsewhere[0]?.hash, once.hash);
   }
@@ -168,35 +154,6 @@ test('neighbouring seeds give different worlds', async () => {
     hashes.add((await inMacroTask(() => runSeed(options(seed, { seconds: 5 })))).hash);
   }
   assert.is(hashes.size, 3);
-});
-
-test(`${seedsWanted} seeds and the corpus: nothing breaks, all comes to rest`, async () => {
-  const asked = Array.from({ length: seedsWanted }, (_, i) => 10_001 + i);
-  const lists: readonly SeedList[] = [
-    ...sample(newest(corpus()), corpus()),
-    { seeds: asked, without: [] },
-  ];
-  const count = lists.reduce((sum, { seeds }) => sum + seeds.length, 0);
-  const marks = new Marks();
-  let committed = 0;
-  let answers = 0;
-  const runs = lists.map((list) => ({ ...batch, ...list }));
-  const failures: string[] = [];
-  await runBatch(runs, sample(1, 2), (result, { without }) => {
-    const { seed, failure } = result;
-    if (failure !== null)
-      failures.push(`${failure}\n${replayCommand({ ...batch, seed, without })}`);
-    marks.add(result.marks);
-    committed += result.committed;
-    answers += result.answers;
-    return failures.length < 5;
-  });
-  assert.is(failures.length, 0, failures.join('\n'));
-  // A run without any activity proves nothing.
-  assert.ok(committed > count * 100, `${committed} entries committed`);
-  assert.ok(answers > count * 100, `${answers} answers`);
-  const seen = markNames.filter((mark) => marks.count(mark) > 0);
-  assert.ok(seen.length >= 24, `only these rare events came: ${seen.join(', ')}`);
 });
 
 test.run();
