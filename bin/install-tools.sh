@@ -15,7 +15,7 @@ Usage: bin/install-tools.sh GROUP ...
     prometheus   promtool, for the alert rules
     lab          ip, tc, nsenter, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
-    system       openssl, script, unshare and systemd-analyze
+    system       openssl, script, unshare, lsof, perl, python3 and systemd-analyze
   bench        etcd, ZooKeeper and gnuplot, for `make bench-compare`
   compat       the clients and programs of `make compat`; also needs micromamba and npm
 
@@ -199,7 +199,7 @@ install_groups() {
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;
     lab) packages iproute2 util-linux mount e2fsprogs perl-base ;;
     shells) packages bash zsh fish ;;
-    system) packages openssl bsdutils util-linux systemd ;;
+    system) packages openssl bsdutils util-linux lsof perl-base python3 systemd ;;
     bench)
       install_groups etcd zookeeper
       packages zookeeper gnuplot-nox

@@ -3,12 +3,13 @@
  * find the server that is meant, and no other.
  */
 
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { filesByLsof, serverProcess } from '../../src/cli/server/kill-leader.js';
 import { connect } from '../../src/client/connect.js';
+import { testWith, tool } from '../requirements.js';
 import { quorate } from './commands.js';
 import { freePort } from './free-port.js';
 import { type ServerProcess, Servers, within } from './servers.js';
@@ -73,9 +74,7 @@ test('a process on this machine is not taken for a leader on another one', () =>
   assert.equal(found, [null, 8, null, null]);
 });
 
-const hasLsof = spawnSync('lsof', ['-v']).error === undefined;
-
-(hasLsof ? test : test.skip)('without /proc, lsof finds the same process', async () => {
+testWith(tool('lsof', 'system'))('without /proc, lsof finds the same process', async () => {
   await using _client = await connect({ targets: [leader.address] });
   assert.is(serverProcess(filesByLsof(), process.pid, leader.address), leader.pid);
 });

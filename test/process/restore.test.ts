@@ -16,7 +16,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
-import { assertLines, quorateOnTerminal, terminalMaker } from './commands.js';
+import { terminal, testWith } from '../requirements.js';
+import { assertLines, quorateOnTerminal } from './commands.js';
 import { freePort } from './free-port.js';
 import { statusAt } from './servers.js';
 
@@ -138,9 +139,7 @@ test('other files and directories cannot be "-", and a backup replaces no device
   assertLines(run('snapshot save device --force --data old').err, [/not a regular file/]);
 });
 
-const hasTerminal = spawnSync(terminalMaker, ['--version']).status === 0;
-
-(hasTerminal ? test : test.skip)('a backup is not written to a terminal', async () => {
+testWith(terminal)('a backup is not written to a terminal', async () => {
   const { code, out } = await quorateOnTerminal(['snapshot', 'save', '-'], []);
   assert.is(code, 2);
   assert.match(out, /not for a terminal/);

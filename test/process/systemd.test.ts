@@ -5,10 +5,12 @@
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { linux, testWith, tool } from '../requirements.js';
 import { Running } from './running.js';
 import { Servers } from './servers.js';
+
+const test = testWith(linux, tool('perl', 'system'), tool('python3', 'system'));
 
 const receiver = String.raw`
 import re, socket, struct, sys
@@ -26,11 +28,10 @@ const programs = {
     spawnSync('python3', ['-c', 'import sys; print(sys.executable, end="")']).stdout?.toString() ??
     '',
 };
-const canRun = process.platform === 'linux' && programs.perl !== '' && programs.python3 !== '';
 
 for (const [name, file] of Object.entries(programs)) {
   for (const kind of ['abstract', 'file']) {
-    (canRun ? test : test.skip)(`the main process sends READY=1: ${name}, ${kind}`, async () => {
+    test(`the main process sends READY=1: ${name}, ${kind}`, async () => {
       const servers = new Servers();
       const address = `${kind === 'abstract' ? '@' : ''}${path.join(servers.folder, 'notify')}`;
       const systemd = new Running([programs.python3, '-uc', receiver, address], '.', process.env);
