@@ -263,7 +263,7 @@ test('status fits into 80 columns, and loses nothing but addresses', async () =>
   assert.ok(text.replace(/\s+/g, ' ').includes(`ALARM ${alarm} `), text);
 });
 
-test('the status warns of each other cluster of this name, and says how to move there', async () => {
+test('the status warns of each other cluster of this name, and says how to join it', async () => {
   const lines = async (status: ClusterStatus): Promise<readonly string[]> =>
     (await statusText(status))
       .replace(/\n {13}/g, ' ')

@@ -31,7 +31,12 @@ function server(watchMemoryMax: number) {
       onAuthChanged: () => nothing,
     },
   };
-  const gate = { ...context, decide: () => null, limits: { watchFault: () => null } };
+  const gate = {
+    ...context,
+    knowsPermissions: true,
+    decide: () => null,
+    limits: { watchFault: () => null },
+  };
   const guard = { gate, rules: { Watch: 'itself' } } as unknown as Guard;
   const unguarded = watchService({ ...context, gate } as unknown as EtcdContext);
   const { service } = guarded(guard, { service: unguarded });

@@ -100,7 +100,8 @@ const adviceRows: readonly (readonly [what: string, other: Answers[string], isAd
   ];
 
 for (const [what, other, isAdvised] of adviceRows) {
-  test(`one peer waits and another ${what}: a new cluster is ${isAdvised ? '' : 'not '}advised`, async () => {
+  const advice = isAdvised ? 'advised' : 'not advised';
+  test(`one peer waits and another ${what}: a new cluster is ${advice}`, async () => {
     const { clusterJoin } = world({ 'a:1': null, 'b:1': other });
     await heard();
     assert.is(clusterJoin.metOnlyWaitingPeers, isAdvised);

@@ -105,7 +105,14 @@ const member = { name: 'a', health: 'alive', version: programVersion(), clockOff
 /** What a server of a healthy cluster answers, but for what is given. */
 function answer(status: object | null): Answer {
   const self = { name: 'a', waitingFor: null, alarm: null };
-  const well = { clusterId: 'aa', leader: member, members: [member], self, faultTolerance: 1 };
+  const well = {
+    clusterId: 'aa',
+    leader: member,
+    members: [member],
+    self,
+    faultTolerance: 1,
+    otherClusters: [],
+  };
   const said = status === null ? null : ({ ...well, ...status } as unknown as ClusterStatus);
   return { address: 'a:1', status: said, reason: 'connection refused' };
 }

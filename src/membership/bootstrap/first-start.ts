@@ -39,7 +39,10 @@ export const startupStates = [
   'waiting',
 ] as const;
 
+/** One of `clusterRelations`. */
 export type ClusterRelation = (typeof clusterRelations)[number];
+
+/** One of `startupStates`. */
 export type StartupState = (typeof startupStates)[number];
 
 /** An existing cluster, and the member that answered for it. */

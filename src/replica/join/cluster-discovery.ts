@@ -44,6 +44,7 @@ const serversMax = 256;
 
 type Answer = DiscoveryReply['answer'];
 
+/** The settings that decide which clusters a server may join. */
 export interface ClusterDiscoveryOptions {
   /** PEERS. If there are any, only a cluster that lists one of them is joined. */
   readonly seeds: readonly string[];

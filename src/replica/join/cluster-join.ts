@@ -28,8 +28,8 @@ const admissionMillisMax = 25_000;
 const pauseMillisMin = 200;
 const pauseMillisMax = 2000;
 
-/** How long a round waits for further answers after that of the first member, milliseconds. They may
- * show a second cluster. A silent address delays the join by no more than this. */
+/** How long a round waits for further answers after that of the first member, milliseconds. They
+ * may show a second cluster. A silent address delays the join by no more than this. */
 const secondAnswerMillisMax = 500;
 
 /** What the last dial of an address found. */
@@ -152,7 +152,8 @@ export class ClusterJoin {
   get question(): string | null {
     const { length } = this.#clusters;
     if (length < 2) return null;
-    return `a decision: this server may belong to ${length} clusters. ${chooseCluster(this.#clusters)}`;
+    const advice = chooseCluster(this.#clusters);
+    return `a decision: this server may belong to ${length} clusters. ${advice}`;
   }
 
   /** The last answer of each address, one line each. @param except the kind to leave out */
