@@ -76,8 +76,8 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
 
     // An old survivor is no part of it, whatever it is told.
     await servers.start(first, { peers: [last.address] });
-    const error = await last.says('handshake rejected');
-    assert.match(String(error['reason']), /two clusters are named "quorate"/);
+    const warning = await last.says('another cluster has this name');
+    assert.match(String(warning['finding']), `cluster ${old.clusterId?.slice(0, 12)} (server1 at`);
     assert.is((await statusAt(first.address)).clusterId, old.clusterId);
     assert.is((await statusAt(last.address)).members.length, 1);
     await first.kill();
