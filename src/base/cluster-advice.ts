@@ -16,11 +16,11 @@ export function describeCluster({ clusterId, server, address }: ClusterContact):
   return `${clusterId.slice(0, 12)} (${server}${address === undefined ? '' : ` at ${address}`})`;
 }
 
-/** The options that make a server with an empty data directory join a cluster.
+/** What to add to its command to make a server with an empty data directory join a cluster.
  * @param needsNewName whether a member of that cluster may have the name of the server */
 export function joinOptions({ address = 'ADDRESS' }: ClusterContact, needsNewName = false): string {
   const [flag, variable] = needsNewName ? ['--id NEW_NAME ', 'SERVER_ID=NEW_NAME '] : ['', ''];
-  return `${flag}--peers ${address} (make run-server ${variable}PEERS=${address})`;
+  return `add ${flag}--peers ${address} to the command (make: ${variable}PEERS=${address})`;
 }
 
 /** Says that another cluster has the name of this one, and how to move a server there. */
@@ -31,14 +31,14 @@ export function secondClusterWarning({
 }: Omit<ClusterContact, 'address'> & { readonly addresses: readonly string[] }): string {
   const other = { clusterId, server, address: addresses[0] };
   return (
-    `cluster ${describeCluster(other)} has the same name, and clusters never merge. To move a ` +
-    'server there, stop it, move its data directory away, and start it with ' +
-    joinOptions(other, true)
+    `cluster ${describeCluster(other)} has the same name, and clusters never merge. Keep the one ` +
+    'that has your data. If it is that one, stop each server of this one, move its data ' +
+    `directory away, and ${joinOptions(other, true)}`
   );
 }
 
 /** Asks the operator to choose among clusters. */
 export function chooseCluster(clusters: readonly ClusterContact[]): string {
-  const choices = clusters.map((one) => `to join ${describeCluster(one)}: ${joinOptions(one)}`);
+  const choices = clusters.map((one) => `to join ${describeCluster(one)}, ${joinOptions(one)}`);
   return `Start this server again; ${choices.join('; ')}`;
 }

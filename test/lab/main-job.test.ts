@@ -111,10 +111,7 @@ test(
     for (const server of [first, second, third]) await server.says('another cluster has this name');
     for (const name of ['status', 'doctor']) {
       const { out } = await lab.quorate([name, '-t', first.address]);
-      assert.match(
-        out.replace(/\s+/g, ' '),
-        `(make run-server SERVER_ID=NEW_NAME PEERS=${third.address})`,
-      );
+      assert.match(out.replace(/\s+/g, ' '), `(make: SERVER_ID=NEW_NAME PEERS=${third.address})`);
     }
     await heir.start(command);
     await heir.says('not in a cluster yet; still looking');

@@ -68,7 +68,8 @@ class World {
     else if (server === other) this.#step(server);
     else if (other.isUp) {
       const { name, clusterId, restored } = other;
-      server.heard.set(other, { name, clusterId, restored, isSeed: server.seeds.includes(other) });
+      const [knowsName, isSeed] = [clusterId === null ? null : false, server.seeds.includes(other)];
+      server.heard.set(other, { name, clusterId, knowsName, restored, isSeed });
     } else server.heard.delete(other);
   }
 
@@ -108,7 +109,7 @@ const group = ['a', 'b'];
 
 /** The step of server a, which has reported the group of a and b. */
 function stepWith(servers: readonly Partial<ReachedServer>[], view: Partial<RestoredView> = {}) {
-  const usual = { name: 'b', clusterId: null, restored: null, isSeed: true };
+  const usual = { name: 'b', clusterId: null, knowsName: null, restored: null, isSeed: true };
   const step = restoredStep({
     name: 'a',
     own: reportOf(5, group),
@@ -140,6 +141,15 @@ test('another backup is a conflict, unless it is that of a stranger', () => {
   const stranger = { name: 'x', clusterId, isSeed: false };
   assert.is(stepWith([{}, stranger]), 'start');
   assert.match(stepWith([{}, stranger], { expect: 3 }), /^conflict: x is in a cluster/);
+});
+
+test('a running cluster is joined only when a member says that the name is new to it', () => {
+  const { clusterId } = reportOf(4);
+  const answering = (...answers: readonly (boolean | null)[]) =>
+    stepWith(answers.map((knowsName) => ({ clusterId, knowsName })));
+  assert.is(answering(null, false), 'join');
+  assert.match(answering(null), /^wait: a member of the cluster of b; .*--leader/);
+  assert.match(answering(false, true), /^conflict: b is in a cluster from an earlier restore/);
 });
 
 test('equal names, and a group that no handshake can hold, are conflicts', () => {

@@ -164,6 +164,18 @@ test('a server that never answers delays a new cluster by a few seconds only', a
   assert.is(stage.joiningServer?.state, 'creating');
 });
 
+test('a stranger who keeps announcing new servers delays a join by seconds only', async () => {
+  const stage = new Stage();
+  await stage.start();
+  await stage.member('ann', 'c1', 'nameFree');
+  stage.joiningServer?.discovered('ann', ['ann:1']);
+  for (let second = 0; second < 10; second++) {
+    stage.joiningServer?.discovered(`invented ${second}`, [`nowhere:${second + 1}`]);
+    await stage.clock.pass(1000);
+  }
+  assert.is(stage.asked[0], 'ann');
+});
+
 test('while a server of its name asks to join, it does not ask too', async () => {
   const stage = new Stage();
   await stage.start();
@@ -182,7 +194,7 @@ test('missed at another address it waits, and names both commands', async () => 
   await stage.clock.pass(5000);
   const waitingFor = String(stage.joiningServer?.waitingFor());
   assert.match(waitingFor, /a server named s1 is missed at another address/);
-  assert.match(waitingFor, /join c1c1c1c1c1 \(m1 at m1:1\): --peers m1:1 .*new cluster: --leader/);
+  assert.match(waitingFor, /join c1c1c1c1c1 \(m1 at m1:1\), add --peers m1:1 .*, add --leader/);
   // That nobody claims it any more proves nothing: a person decides.
   await member.stop();
   await stage.member('ann', 'c2', 'nameFree');

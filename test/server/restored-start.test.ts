@@ -152,6 +152,22 @@ soak('a server that is restored late joins, and gets the writes since', async ()
   await assertOneCluster(all, 'new');
 });
 
+test('when the same backup is restored again, member by member, its data returns', async () => {
+  const all = await three('monday', 'monday', 'monday');
+  await Promise.all(all.map((host) => host.start(all)));
+  await assertOneCluster(all, 'monday');
+  await all[0].use((client) => client.put('key', 'a mistake'));
+  for (const host of all) {
+    const { id, data } = host;
+    await host.server?.stop();
+    fs.rmSync(data, { recursive: true });
+    await restoreBackup(path.join(root, 'monday'), { id, data }, quiet);
+    await host.start(all);
+    if (host !== all[2]) await host.waitsFor(/from an earlier restore of this backup/);
+  }
+  await assertOneCluster(all, 'monday');
+});
+
 test('servers with different backups say so, and keep their data', async () => {
   const [s1, s2] = await three('monday', 'tuesday');
   await Promise.all([s1.start([s2]), s2.start([s1])]);

@@ -45,6 +45,11 @@ export type ClusterRelation = (typeof clusterRelations)[number];
 /** One of `startupStates`. */
 export type StartupState = (typeof startupStates)[number];
 
+/** Whether an answer is that of a server without a cluster. */
+export function isStartupState(answer: ClusterRelation | StartupState): answer is StartupState {
+  return startupStates.some((state) => state === answer);
+}
+
 /** An existing cluster, and the member that answered for it. */
 export interface FoundCluster {
   readonly clusterId: string;

@@ -1,7 +1,8 @@
 /**
  * Decides what a server does at its first start after a restore. Its directory holds a complete
  * cluster of one that has never run. Other servers may have been restored from the same backup, so
- * only one of them starts its cluster. The others set their copies aside, and join.
+ * only one of them starts its cluster. The others set their copies aside, and join. A cluster that
+ * already knows the server's name is from an earlier restore, which the operator may want to undo.
  *
  * A server's group names the restored servers that it has heard of. The group only grows, and is on
  * disk before it is reported. A server starts its cluster if it was restored last in its group, and
@@ -27,6 +28,11 @@ export function restoredClusterId(random: string, backupDigest: string): string 
   return random.slice(0, -backupDigits) + backupDigest.slice(0, backupDigits);
 }
 
+/** Whether two clusters began with the same backup, given that the second is a restored one. */
+export function hasSameBackup(clusterId: string, restoredId: string): boolean {
+  return clusterId.endsWith(restoredId.slice(-backupDigits));
+}
+
 /** The cluster that a restored server holds, and has not started. */
 export interface RestoredReport {
   readonly clusterId: string;
@@ -42,6 +48,9 @@ export interface ReachedServer {
   readonly name: string;
   /** The cluster that it is in, or is bound to join; null: none. */
   readonly clusterId: string | null;
+  /** Whether its cluster has or had a member with the name of this server. Null: it has not said
+   * so yet, or is no member. */
+  readonly knowsName: boolean | null;
   /** Null unless it waits after a restore, too. */
   readonly restored: RestoredReport | null;
   /** Whether it answered at an address in PEERS. */
@@ -74,8 +83,8 @@ type Restored = ReachedServer & { readonly restored: RestoredReport };
 export function restoredStep(view: RestoredView): RestoredStep {
   const { name, own, expect, unanswered, servers } = view;
   const fitting = servers.filter((server) => !hasOtherData(server, own));
-  const running = fitting.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null;
-  if (running !== null) return { kind: 'join', clusterId: running };
+  const running = fitting.filter(({ clusterId }) => clusterId !== null);
+  if (running.length > 0) return joinRunning(name, running);
   const others = servers.filter((server) => hasOtherData(server, own));
   const isTooFew = fitting.length + 1 < (expect ?? 0);
   const conflicts = others.filter(({ isSeed }) => isSeed || isTooFew).map(conflictWith);
@@ -96,6 +105,21 @@ export function restoredStep(view: RestoredView): RestoredStep {
   }
   if (group.length > own.group.length) return { kind: 'report', group };
   return elect(view, fitting, restored);
+}
+
+/** The step when some servers are in a cluster that began with this backup, or wait to join it. */
+function joinRunning(name: string, running: readonly ReachedServer[]): RestoredStep {
+  const earlier = running.find(({ knowsName }) => knowsName === true);
+  if (earlier !== undefined) {
+    return conflict(
+      `${earlier.name} is in a cluster from an earlier restore of this backup, with a member ` +
+        `named ${name}: to return to the backup, stop all its servers; to rejoin it, start with ` +
+        'an empty data directory; for a separate copy, restore with another --cluster',
+    );
+  }
+  const clusterId = running.find(({ knowsName }) => knowsName === false)?.clusterId ?? null;
+  if (clusterId !== null) return { kind: 'join', clusterId };
+  return wait(`a member of the cluster of ${running.map((server) => server.name).join(', ')}`);
 }
 
 /** The last step, when the server has reported its group. */
@@ -123,7 +147,7 @@ function isLater(one: RestoredReport, other: RestoredReport): boolean {
 
 function hasOtherData({ clusterId, restored }: ReachedServer, own: RestoredReport): boolean {
   const id = clusterId ?? restored?.clusterId;
-  return id !== undefined && !id.endsWith(own.clusterId.slice(-backupDigits));
+  return id !== undefined && !hasSameBackup(id, own.clusterId);
 }
 
 function conflictWith({ name, clusterId }: ReachedServer): string {

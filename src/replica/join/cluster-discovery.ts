@@ -11,14 +11,12 @@ import type { Clock } from '../../base/clock.js';
 import { chooseCluster } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
 import {
-  type ClusterRelation,
   decisiveAnswer,
   type FirstStep,
   type FoundCluster,
   firstStep,
-  type StartupState,
+  isStartupState,
   type Survey,
-  startupStates,
 } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
 import { formatAddress, hostOf, portOf } from '../../wire/bytes/addresses.js';
@@ -38,6 +36,10 @@ const answerMillisMax = 3000;
 /** A server that has not answered in this many looks in a row is no longer waited for. It is gone,
  * or has another secret. */
 const silentLooksMax = 3;
+
+/** The most looks that wait for servers which have not proved their key. Anyone can announce new
+ * ones, without the secret. */
+const unprovenLooksMax = 6;
 
 /** The most servers that are asked: limits a flood of false announcements. */
 const serversMax = 256;
@@ -70,6 +72,8 @@ export interface ClusterDiscoveryDeps {
 interface FoundServer {
   readonly addresses: readonly string[];
   silentLooks: number;
+  /** Whether it has completed a handshake. */
+  isProven: boolean;
   /** Its answer, if it is a member. */
   cluster: FoundCluster | null;
 }
@@ -85,6 +89,7 @@ export class ClusterDiscovery {
   #choices: readonly FoundCluster[] = [];
   /** The servers that were about to start a cluster at the last look. */
   #creators: readonly string[] = [];
+  #unprovenLooks = 0;
   #phase: 'new' | 'running' | 'stopped' = 'new';
 
   constructor(options: ClusterDiscoveryOptions, deps: ClusterDiscoveryDeps) {
@@ -126,7 +131,7 @@ export class ClusterDiscovery {
       first.relation === 'missedElsewhere'
         ? `a server named ${name} is missed at another address`
         : `this server may belong to ${this.#choices.length} clusters`;
-    const create = 'to create a new cluster: --leader (make run-server LEADER=1)';
+    const create = 'to create a new cluster, add --leader (make: LEADER=1)';
     return `a decision: ${why}. ${chooseCluster(this.#choices)}; ${create}`;
   }
 
@@ -137,7 +142,7 @@ export class ClusterDiscovery {
     if (!this.#servers.has(peer)) {
       if (this.#servers.size >= serversMax) this.#forget(isGone);
       if (this.#servers.size >= serversMax) return;
-      this.#servers.set(peer, { addresses, silentLooks: 0, cluster: null });
+      this.#servers.set(peer, { addresses, silentLooks: 0, isProven: false, cluster: null });
     }
     if (this.#phase === 'running') this.#deps.transport.keep(peer, addresses);
   }
@@ -178,14 +183,19 @@ export class ClusterDiscovery {
     if (this.#phase !== 'running') return;
     const { peers, transport } = this.#deps;
     const self = { name: peers.self.name, peerId: transport.self };
-    const isIncomplete = [...this.#servers.values()].some(
-      (one) => one.silentLooks > 0 && !isGone(one),
-    );
+    const isIncomplete = this.#waitsForSilent();
     const earlierCreators = this.#creators;
     this.#creators = others.filter(({ state }) => state === 'creating').map(({ name }) => name);
     // A restored server may wait for its peers for a long time.
     if (this.#creators.some((name) => earlierCreators.includes(name))) this.#deps.changed();
     this.#take(firstStep({ self, clusters: [...this.#clusters.values()], others, isIncomplete }));
+  }
+
+  /** Whether a server that has not answered is still waited for. Called once a look. */
+  #waitsForSilent(): boolean {
+    const silent = [...this.#servers.values()].filter((one) => one.silentLooks > 0 && !isGone(one));
+    if (silent.some(({ isProven }) => isProven)) return true;
+    return silent.length > 0 && ++this.#unprovenLooks <= unprovenLooksMax;
   }
 
   /** Notes the answer of a server. @returns the server, if it has no cluster either. */
@@ -196,6 +206,7 @@ export class ClusterDiscovery {
   ): Survey['others'][number] | null {
     const { peers } = this.#deps;
     const handshake = peers.peerHandshake(peer);
+    server.isProven ||= handshake !== undefined;
     // A server of the same name is about to change what its cluster answers.
     const isPending = answer === 'joining' && handshake?.name === peers.self.name;
     if (answer === null || handshake === undefined || isPending) {
@@ -287,10 +298,6 @@ export class ClusterDiscovery {
 
 function isGone({ silentLooks }: FoundServer): boolean {
   return silentLooks >= silentLooksMax;
-}
-
-function isStartupState(answer: ClusterRelation | StartupState): answer is StartupState {
-  return startupStates.some((state) => state === answer);
 }
 
 function keyOf(clusters: readonly FoundCluster[]): string {

@@ -123,8 +123,8 @@ export class ClusterFormation {
     const cluster = describeCluster(found);
     if (found.relation === 'nameFree') {
       const toStayApart =
-        'move the data directory away, and start with --cluster NAME or --leader ' +
-        '(make run-server CLUSTER=NAME or LEADER=1)';
+        'move the data directory away, and add --cluster NAME or --leader to the command ' +
+        '(make: CLUSTER=NAME or LEADER=1)';
       log.info({ cluster, toStayApart }, 'joining the cluster that mDNS found');
     } else if (found.relation === 'listsPeer') {
       log.info({ cluster }, 'joining the cluster of the peers, which mDNS found');
@@ -139,7 +139,7 @@ export class ClusterFormation {
     for (const other of others) {
       const isTaken = other.relation === 'nameTaken';
       const reason = isTaken ? `it has a server named ${peers.self.name}` : 'mDNS is off';
-      const toJoin = `move the data directory away, and start with ${joinOptions(other, isTaken)}`;
+      const toJoin = `move the data directory away, and ${joinOptions(other, isTaken)}`;
       const fields = { cluster: describeCluster(other), reason, toJoin };
       log.warn(fields, 'creating a second cluster of this name instead of joining the first');
     }
@@ -309,7 +309,7 @@ export class ClusterFormation {
   }
 
   discoveryAnswered(peer: PeerId, message: DiscoveryReply): void {
-    this.#clusterDiscovery.answered(peer, message);
+    (this.#restored ?? this.#clusterDiscovery).answered(peer, message);
   }
 
   // ---- ways in ----

@@ -8,11 +8,16 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import { type ReachedServer, restoredStep } from '../../membership/bootstrap/restored-start.js';
+import { isStartupState } from '../../membership/bootstrap/first-start.js';
+import {
+  hasSameBackup,
+  type ReachedServer,
+  restoredStep,
+} from '../../membership/bootstrap/restored-start.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
-import type { ControlMessage } from '../../wire/peer/peer-messages.js';
+import type { ControlMessage, DiscoveryReply } from '../../wire/peer/peer-messages.js';
 import type { Peers } from '../peers.js';
 import { isOwnKey } from './peer-rediscovery.js';
 
@@ -65,6 +70,8 @@ export class RestoredStartRunner {
   readonly #answers = new Map<string, Answer>();
   /** Peers that have had a link to this server. */
   readonly #seen = new Set<PeerId>();
+  /** What members have answered: whether their cluster knows the name of this server. */
+  readonly #knowsName = new Map<PeerId, boolean>();
   #timer: Timer | null = null;
   #isStopped = false;
   #waitingFor = 'other restored servers';
@@ -108,6 +115,15 @@ export class RestoredStartRunner {
     if (this.#seeds.length === 0) for (const address of addresses) this.#dial(address);
   }
 
+  /** A server has answered the question of `#askMembers`. */
+  answered(peer: PeerId, { answer }: DiscoveryReply): void {
+    if (!isStartupState(answer)) this.#knowsName.set(peer, answer !== 'nameFree');
+  }
+
+  get #own(): RestoredReport {
+    return this.#deps.peers.self.restored as RestoredReport;
+  }
+
   #tickAfter(millis: number): void {
     if (!this.#isStopped) this.#timer = this.#deps.clock.after(millis, () => this.#tick());
   }
@@ -116,9 +132,10 @@ export class RestoredStartRunner {
     const { peers } = this.#deps;
     const reached = this.#reached();
     this.#introduce(reached);
+    this.#askMembers(reached);
     const step = restoredStep({
       name: peers.self.name,
-      own: peers.self.restored as RestoredReport,
+      own: this.#own,
       expect: this.#plan.expect,
       unanswered: this.#seeds.flatMap((address) => {
         const answer = this.#answers.get(address);
@@ -148,8 +165,10 @@ export class RestoredStartRunner {
     const reached = new Map<PeerId, ReachedServer>();
     const add = (peer: PeerId, handshake: Handshake | undefined, isSeed: boolean): void => {
       if (handshake === undefined || reached.get(peer)?.isSeed === true) return;
-      const { name, clusterId, formerClusterId = null, restored = null } = handshake;
-      reached.set(peer, { name, clusterId: clusterId ?? formerClusterId, restored, isSeed });
+      const { name, restored = null } = handshake;
+      const clusterId = handshake.clusterId ?? handshake.formerClusterId ?? null;
+      const knowsName = this.#knowsName.get(peer) ?? null;
+      reached.set(peer, { name, clusterId, knowsName, restored, isSeed });
     };
     for (const peer of this.#seen) {
       if (transport.isLinked(peer)) add(peer, peers.peerHandshake(peer), false);
@@ -176,11 +195,22 @@ export class RestoredStartRunner {
     for (const address of peers.unlinkedAddresses()) this.#dial(address);
   }
 
+  /** Asks servers of a cluster that began with this backup whether it knows this server's name. */
+  #askMembers(reached: ReadonlyMap<PeerId, ReachedServer>): void {
+    const { peers, send } = this.#deps;
+    for (const [peerId, { clusterId, knowsName }] of reached) {
+      if (clusterId === null || knowsName !== null) continue;
+      if (!hasSameBackup(clusterId, this.#own.clusterId)) continue;
+      peers.keepForNow([{ peerId, addresses: peers.addressesOf(peerId) }]);
+      send(peerId, { type: 'discoveryQuery', ref: 0, seeds: [] });
+    }
+  }
+
   #report(group: readonly string[]): void {
     const { peers, fatal } = this.#deps;
     this.#plan.saveGroup(group, (error) => {
       if (error !== null) return fatal(`identity not written: ${error.message}`);
-      peers.reportRestored({ ...(peers.self.restored as RestoredReport), group });
+      peers.reportRestored({ ...this.#own, group });
       this.#tickAfter(0);
     });
   }
