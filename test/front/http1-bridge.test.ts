@@ -52,6 +52,7 @@ test('requests and answers of any size pass, and so do the checks of HTTP/1.1', 
       [{ ':path': '/version' }, 200, smuggled],
       [{ ':path': '/version', ':authority': 'other.example' }, 403],
       [{ ':path': '/version', origin: 'https://other.example' }, 403],
+      [{ ':path': '/version', trailer: 'x', 'content-length': '0' }, 400],
       [{ ':path': '/nothing' }, 404],
     ];
     for (const [headers, wanted, body] of rows) {

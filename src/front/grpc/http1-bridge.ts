@@ -134,7 +134,10 @@ function requestOver(socket: MemorySocket, list: HeaderList): ClientRequest | nu
   if (headers['content-length'] === undefined) headers['transfer-encoding'] = 'chunked';
   const [method, path] = [headerOf(list, ':method'), headerOf(list, ':path')];
   try {
-    return request({ method, path, headers, createConnection: () => socket });
+    const outgoing = request({ method, path, headers, createConnection: () => socket });
+    // Node checks how the headers fit together only when it writes them.
+    outgoing.flushHeaders();
+    return outgoing;
   } catch {
     return null;
   }
