@@ -12,6 +12,21 @@ import { Servers } from './servers.js';
 
 const test = testWith(linux, tool('perl', 'system'), tool('python3', 'system'));
 
+/** Fills its own queue, and reads nothing. */
+const fullReceiver = `
+import socket, sys, time
+own = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+own.bind(sys.argv[1])
+senders, count = [], 1
+while count > 0:
+  senders.append(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK))
+  count = 0
+  try:
+    while True: count += senders[-1].sendto(b'x', sys.argv[1])
+  except BlockingIOError: pass
+print('full')
+time.sleep(60)`;
+
 const receiver = String.raw`
 import re, socket, struct, sys
 own = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -48,6 +63,22 @@ for (const [name, file] of Object.entries(programs)) {
       }
     });
   }
+
+  test(`a receiver with a full queue does not stop the server: ${name}`, async () => {
+    const servers = new Servers();
+    const address = path.join(servers.folder, 'notify');
+    const systemd = new Running([programs.python3, '-uc', fullReceiver, address], '.', process.env);
+    try {
+      fs.symlinkSync(file, path.join(servers.folder, name));
+      await systemd.says('full');
+      const environment = { PATH: servers.folder, NOTIFY_SOCKET: address };
+      const server = await servers.add('server1', { environment });
+      await server.says('systemd was not notified');
+    } finally {
+      systemd.end('SIGKILL');
+      await servers.stopAll();
+    }
+  });
 }
 
 test('without an interpreter, systemd-notify is called, with a warning', async () => {

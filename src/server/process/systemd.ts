@@ -24,9 +24,11 @@ const sendmsgNumbers: Partial<Record<NodeJS.Architecture, number>> = {
 
 const perlScript = String.raw`
 use Socket;
+use Fcntl;
 my $sendmsg = shift or die;
 socket(my $socket, AF_UNIX, SOCK_DGRAM, 0) or die;
 connect($socket, pack('S a*', AF_UNIX, $ENV{NOTIFY_SOCKET} =~ s/^@/\0/r)) or die;
+fcntl($socket, F_SETFL, O_NONBLOCK) or die;
 my $line = (stat $socket)[1] . "\n";
 my $data = pack('P L!', $line, length $line);
 my $rights = pack('L! i i i', length pack('L! i3'), SOL_SOCKET, SCM_RIGHTS, fileno $socket);
@@ -38,6 +40,7 @@ const pythonScript = String.raw`
 import array, os, re, socket
 own = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 own.connect(re.sub('^@', '\0', os.environ['NOTIFY_SOCKET']))
+own.setblocking(False)
 rights = (socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array('i', [own.fileno()]))
 channel = socket.fromfd(3, socket.AF_UNIX, socket.SOCK_STREAM)
 channel.sendmsg([b'%d\n' % os.fstat(own.fileno()).st_ino], [rights])
@@ -45,7 +48,8 @@ os.read(0, 1)`;
 
 /**
  * Debian and Ubuntu always have Perl; Red Hat's systems have Python. Each script connects a socket,
- * sends it with its inode number over Node's channel (descriptor 3), and ends with its input.
+ * sends it with its inode number over Node's channel (descriptor 3), and ends with its input. The
+ * socket does not block: a receiver with a full queue must not stop the server.
  */
 const scripts: readonly (readonly [string, readonly string[]])[] = [
   ['perl', ['-e', perlScript, String(sendmsgNumbers[process.arch] ?? 0)]],
