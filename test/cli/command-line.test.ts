@@ -74,6 +74,7 @@ const usageErrors: readonly (readonly [string, RegExp])[] = [
   ['append -c a --timeout 0', /--timeout/],
   ['append -c a -t a:b:c', /a:b:c/],
   ['append -c a -t host:99999', /99999/],
+  ['append -c a -t http://ann:hunter2@host/', /^quorate: -t: bad address "http:\/\/…@host\/"/],
   ['query --from 0', /--from/],
   ['query --limit x', /--limit/],
   ['get', /missing required argument 'key'/],

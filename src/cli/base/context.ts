@@ -142,7 +142,7 @@ export async function checkedTargets(named: readonly string[]): Promise<readonly
   const { settleTargets } = await import('../../client/options.js');
   const faults: string[] = [];
   const targets = settleTargets(named, faults);
-  if (faults.length > 0) throw new UsageError(`-t ${named.join(',')}: ${faults.join('; ')}`);
+  if (faults.length > 0) throw new UsageError(`-t: ${faults.join('; ')}`);
   return targets;
 }
 
