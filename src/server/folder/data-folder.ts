@@ -142,8 +142,9 @@ async function readFolder(options: FolderOptions, deps: HeldDeps): Promise<OpenF
   if (belongsTo !== undefined && belongsTo !== clusterName) {
     throw new QuorateError(
       'WRONG_CLUSTER',
-      `data folder ${path} belongs to cluster "${belongsTo}", not "${clusterName}": use ` +
-        `another folder, or --cluster ${belongsTo} (quorate etcd: --initial-cluster-token)`,
+      `data folder ${path} belongs to cluster "${belongsTo}", not "${clusterName}": to join ` +
+        `"${clusterName}", move the folder away; to keep its data, start with --cluster ` +
+        `${belongsTo} (make: CLUSTER; quorate etcd: --initial-cluster-token)`,
     );
   }
   refuseRanTwice(path, identity.incarnation);
