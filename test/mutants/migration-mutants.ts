@@ -29,7 +29,7 @@ export const migrationMutants: readonly Mutant[] = [
     file: 'src/server/migration/zookeeper-replay.ts',
     from: 'const ofParent = { creates: reader.int(), pzxid: zxid };',
     to: 'const ofParent = { creates: reader.int(), pzxid: zxid };\n    if (nodes.has(path)) return;',
-    killer: moved,
+    killer: { file: 'migration/zookeeper-replay.test.ts', test: 'a log gives the same nodes' },
     why: 'the result depends on what the snapshot happened to contain',
   },
   {
