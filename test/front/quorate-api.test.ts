@@ -257,6 +257,8 @@ test('a cancelled call does not take the lock from its repeat', async () => {
   const first = client.call('Lock', request, giveUp.signal).catch(failureText);
   await changes.next();
   const repeat = client.call('Lock', request);
+  // If it fails early, the `await` below reports that.
+  repeat.catch(() => {});
   await changes.next();
   giveUp.abort();
   await first;
