@@ -239,7 +239,7 @@ test('a client that stops waiting for a lock, or whose lease ends, does not get 
   giveUp.abort();
   assert.is(await cancelled, 'CANCELLED');
   await next.next();
-  const expired = client.failure('Lock', request);
+  const expired = client.call('Lock', request, AbortSignal.timeout(15_000)).catch(failureText);
   await next.next();
   await client.call('RevokeLease', request);
   assert.is(await expired, 'NOT_FOUND LEASE_NOT_FOUND', 'while the lock is still held');
