@@ -31,8 +31,8 @@ export function secondClusterWarning({
 }: Omit<ClusterContact, 'address'> & { readonly addresses: readonly string[] }): string {
   const other = { clusterId, server, address: addresses[0] };
   return (
-    `cluster ${describeCluster(other)} has the same name, and clusters never merge. Keep the one ` +
-    'that has your data. If it is that one, stop each server of this one, move its data ' +
+    `cluster ${describeCluster(other)} has the same name, and clusters never merge. Keep the ` +
+    'cluster that has your data. To move a server to the other cluster, stop it, move its data ' +
     `directory away, and ${joinOptions(other, true)}`
   );
 }
