@@ -22,6 +22,7 @@ import { idempotencyFormat } from './idempotency/idempotency-format.js';
 import { keyFormat } from './keys/key-format.js';
 import { leaseFormat } from './leases/lease-format.js';
 import type { StateRow } from './snapshot/state-rows.js';
+import { storedFormat } from './store/stored-format.js';
 import { streamFormat } from './streams/stream-format.js';
 import { znodeFormat } from './znodes/znode-format.js';
 
@@ -47,6 +48,7 @@ const formats = {
   auth: authFormat,
   znodes: znodeFormat,
   version: versionFormat,
+  storedRows: storedFormat,
 };
 
 /** The name of a kind of state. */

@@ -10,6 +10,7 @@ import { kindOf, kinds, rowFormats } from './formats.js';
 import { Machine, MachineParts } from './machine.js';
 import { type FrozenState, type StateRow, StateRowError } from './snapshot/state-rows.js';
 import type { StatePart } from './state-part.js';
+import { Rows } from './store/rows.js';
 
 /** The rank of each kind of row. Ranks never fall along a state; kinds of one rank may be mixed. */
 const rankOf = new Map<string, number>();
@@ -25,13 +26,20 @@ for (const [kind, { place }] of Object.entries(rowFormats)) {
 /** A machine that is being restored. */
 export class MachineRestoring {
   readonly #base: LogBase;
-  readonly #parts = new MachineParts();
+  readonly #parts: MachineParts;
   /** The kinds of `onlyOnce` that have arrived. */
   readonly #once = new Set<string>();
   #rank = 0;
 
-  /** @param frozen the data that is in no row. */
-  constructor({ base, timeMillis, version }: Omit<FrozenState, 'rows' | 'done'>) {
+  /**
+   * @param frozen the data that is in no row.
+   * @param rows receives the stored rows. @default they stay in memory
+   */
+  constructor(
+    { base, timeMillis, version }: Omit<FrozenState, 'rows' | 'done'>,
+    rows = new Rows(),
+  ) {
+    this.#parts = new MachineParts(rows);
     this.#base = base;
     this.#parts.timeMillis = timeMillis;
     this.#parts.version.version = version;

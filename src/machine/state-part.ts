@@ -35,6 +35,9 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
    * is short anyway. A command that will be refused gets none, or a client could repeat it to
    * stall the cluster. @param isAdmitted false if the machine will refuse it @default null */
   prepare?(command: C, isAdmitted: () => boolean): Iterator<void> | null;
+  /** Writes the rows of its tables whose changes it has collected in memory. It is called before
+   * the rows are read as a whole, or taken as a batch. @default it writes rows at once */
+  flush?(): void;
   /** Returns the present state. The call itself is cheap. */
   freeze(): FrozenPart;
   /**

@@ -7,7 +7,7 @@
  * Order: policy · tombstones · history · listings · alarms · leases · keys and their versions ·
  * sessions, each with its replies · time checkpoints · streams, each with the rows that belong to
  * it · consumer groups, each with its open records · delays · idempotency keys · roles and users ·
- * znodes.
+ * znodes · the rows of the store.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
@@ -270,6 +270,13 @@ export type StreamRows =
   | TrimRow
   | RecordKeyRow;
 
+/** A row of the store (store/tables.ts), by ascending key. */
+export interface StoredRow {
+  readonly kind: 'stored';
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
 /** One row. Its arrays are shared with the machine: never write to them. */
 export type StateRow =
   | PolicyRow
@@ -286,7 +293,8 @@ export type StateRow =
   | DelayRow
   | AuthRow
   | ZnodeRow
-  | IdempotencyRow;
+  | IdempotencyRow
+  | StoredRow;
 
 /** The state of a machine at one moment. It stays the same, whatever is applied later. */
 export interface FrozenState {

@@ -1,0 +1,46 @@
+/**
+ * Copies the rows of the store into a snapshot, and back.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { RowReader } from '../../base/store.js';
+import { byteText, textBytes } from '../commands/byte-text.js';
+import { StateRowError, type StoredRow } from '../snapshot/state-rows.js';
+import type { FrozenPart, StatePart } from '../state-part.js';
+import { type Rows, rowsIn } from './rows.js';
+import { allTables } from './tables.js';
+
+/** The rows of all tables, as a part of the state. */
+export class StoredRows implements StatePart<never, StoredRow> {
+  readonly #rows: Rows;
+  /** The key of the last restored row. */
+  #last = allTables.from;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  apply(): never {
+    assert(false, 'the store has no commands');
+  }
+
+  freeze(): FrozenPart {
+    const view = this.#rows.view();
+    return { rows: storedRows(view), done: () => view.release() };
+  }
+
+  restore(row: StoredRow): void {
+    const key = byteText(row.key);
+    if (key < this.#last) throw new StateRowError('a stored row out of order');
+    this.#last = `${key}\0`;
+    this.#rows.put(key, new Uint8Array(row.value));
+  }
+
+  restored(): void {}
+}
+
+function* storedRows(view: RowReader): Generator<StoredRow> {
+  for (const [key, value] of rowsIn(view, allTables)) {
+    yield { kind: 'stored', key: textBytes(key), value };
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * The tables in the store. The key of a row begins with the letter of its table. The part of the
+ * machine that owns a table describes the rest of the key, and the value.
+ */
+
+import type { RowSpan } from '../../base/store.js';
+
+/** The letter of each table. */
+export const table = {
+  /** The newest version of each key. */
+  keys: 'k',
+  /** Ranges of neighbouring keys, with their numbers and sizes. */
+  keyRanges: 'c',
+  /** The changes of keys, in blocks. */
+  history: 'h',
+  /** Where each block of changes begins. */
+  historyIndex: 'i',
+  /** The keys of each lease. */
+  leaseKeys: 'l',
+  /** Long values of keys. */
+  values: 'v',
+} as const;
+
+/** The rows of these tables depend on how far a server has removed old versions of keys. So they
+ * differ between servers with equal states. The rows of all other tables must not. */
+export const localTables: readonly string[] = [
+  table.keys,
+  table.keyRanges,
+  table.history,
+  table.historyIndex,
+  table.leaseKeys,
+  table.values,
+];
+
+/** The keys that begin with `prefix`, which must begin with the letter of a table. */
+export function withPrefix(prefix: string): RowSpan {
+  let last = prefix.length - 1;
+  while (prefix[last] === '\xff') last -= 1;
+  const end = prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
+  return { from: prefix, end };
+}
+
+/** All rows of a machine. Keys that begin with a character below "a" are left to its owner. */
+export const allTables: RowSpan = { from: 'a', end: null };
+
+/** A whole number of 64 bits as 8 characters. Numbers from 0 on keep their order. */
+export function numberKey(number: number | bigint): string {
+  const isSimple = typeof number === 'number' && number >= 0;
+  const high = isSimple ? Math.floor(number / 2 ** 32) : Number(BigInt(number) >> 32n);
+  const low = isSimple ? number >>> 0 : Number(BigInt(number) & 0xffff_ffffn);
+  return fourChars(high) + fourChars(low);
+}
+
+/** Reads a number from 0 on that `numberKey` has written, at a position of a key. */
+export function numberInKey(key: string, at: number): number {
+  let number = 0;
+  for (let i = 0; i < 8; i++) number = number * 256 + key.charCodeAt(at + i);
+  return number;
+}
+
+function fourChars(word: number): string {
+  return String.fromCharCode(word >>> 24, (word >>> 16) & 255, (word >>> 8) & 255, word & 255);
+}
