@@ -20,7 +20,7 @@ const meanings: Readonly<Record<string, string>> = {
   'stuck-after': 'How long a learner may make no progress before it is evicted',
   'lag-entries': 'How many log entries a learner may be behind and still get a vote',
   'catching-up': 'How many learners may copy data at the same time',
-  'history-mib': 'The most memory for earlier versions of keys, in MiB. Older ones are compacted',
+  'history-mib': 'The most space for earlier versions of keys, in MiB. Older ones are compacted',
   'container-ms': 'How long an empty container znode stays, in milliseconds',
 };
 

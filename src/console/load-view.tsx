@@ -45,7 +45,7 @@ const plots: readonly PlotKind[] = [
       ['sync99', 'p99', 'second'],
     ],
   },
-  { title: 'Data in memory', format: size, lines: [['dataBytes', 'Size', 'accent']] },
+  { title: 'Stored data', format: size, lines: [['dataBytes', 'Size', 'accent']] },
 ];
 
 const ranges = [

@@ -5,6 +5,8 @@
  * streams at a time, so their total is that of the last complete round.
  */
 
+import type { Command } from './commands/commands.js';
+import { type KeyOp, leavesOf } from './commands/key-commands.js';
 import type { StatePart, Weight } from './state-part.js';
 import type { Stream } from './streams/stream.js';
 import type { Streams } from './streams/streams.js';
@@ -49,5 +51,44 @@ export class StateWeight {
       heap += weight?.heap ?? 0;
     }
     return { total, heap };
+  }
+}
+
+/** More than the weight of a stream or a user, of a lease or a record's key, and of a record in the
+ * index of its key, bytes. */
+const largeBytes = 4096;
+const smallBytes = 512;
+const keyedRecordBytes = 16;
+
+/** About the most that a command can add to `Weight.heap`, bytes. */
+export function heapGrowthOf(
+  command: Command | KeyOp,
+  hasStream: (name: string) => boolean,
+): number {
+  const sum = (ops: readonly KeyOp[]): number =>
+    ops.reduce((bytes, op) => bytes + heapGrowthOf(op, hasStream), 0);
+  switch (command.op) {
+    case 'put':
+    case 'add':
+      return command.ttlMillis === undefined ? 0 : smallBytes;
+    case 'putEach':
+      return sum(command.puts);
+    case 'txn':
+      return sum(leavesOf(command));
+    case 'writeOnce':
+      return heapGrowthOf(command.write, hasStream);
+    case 'grantLease':
+      return smallBytes;
+    case 'changeAuth':
+      return largeBytes;
+    case 'changeStream':
+      return hasStream(command.stream) ? 0 : largeBytes;
+    case 'append': {
+      const { stream, records, key, delayMillis } = command;
+      const keyed = key === undefined ? 0 : smallBytes + records.length * keyedRecordBytes;
+      return (hasStream(stream) ? 0 : largeBytes) + keyed + (delayMillis ? smallBytes : 0);
+    }
+    default:
+      return 0;
   }
 }

@@ -50,7 +50,7 @@ import type { DataFolder, OpenedLog } from './data-folder.js';
 import type { GossipOfMembers } from './gossip/gossip-options.js';
 import { DiskAlarm } from './health/disk-alarm.js';
 import { StateCheck, strangeState } from './health/state-check.js';
-import { type StateBounds, StateQuota } from './health/state-quota.js';
+import { type StateBounds, StateQuota, type StateQuotaDeps } from './health/state-quota.js';
 import { type NoLeader, whyNoLeader } from './leader-tracker.js';
 import { ActivePolicy } from './membership/active-policy.js';
 import { MembershipRunner } from './membership/membership-runner.js';
@@ -74,11 +74,11 @@ export interface MemberOptions extends MemberSnapshotsOptions {
   readonly tickMillis: number;
   /** How often a leader has the members' states compared, milliseconds; 0: never. */
   readonly stateCheckMillis: number;
-  /** Limits for the state's memory while this server leads. @default no limits */
+  /** Limits for the size of the state. @default no limits */
   readonly stateBounds?: StateBounds | null;
 }
 
-export interface MemberDeps extends Pick<ApplierDeps, 'meters'> {
+export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuotaDeps, 'diskSpace'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly rng: Rng;
@@ -190,7 +190,8 @@ export class Member {
     this.#roundTrips = new RoundTripTracker(options.tickMillis, { ...deps, driver });
     this.requests = this.#makeRequests();
     const { requests } = this;
-    this.quota = new StateQuota(options.stateBounds ?? null, { clock, log, machine });
+    const execute = requests.execute.bind(requests);
+    this.quota = new StateQuota(options.stateBounds ?? null, { ...deps, machine, execute });
     this.#keepalives = new Keepalives({ clock, requests });
     const limits = { reach: () => this.alarm.reach, noLeader: () => this.noLeader() };
     this.reads = new Reads(machine.appliedIndex, { driver, refs, ...ports, ...limits });
@@ -503,7 +504,7 @@ export class Member {
       driver: this.#driver,
       port,
       gate: (command) => this.versions.error(command),
-      quota: (command) => this.quota.error(command),
+      quota: (command) => this.quota.admit(command),
       reach: () => this.alarm.reach,
     });
   }

@@ -75,7 +75,7 @@ export interface ReplicaOptions extends ClusterFormationOptions {
   readonly gossip?: Partial<GossipOptions>;
 }
 
-export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters'> {
+export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 'diskSpace'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly rng: Rng;

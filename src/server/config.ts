@@ -113,9 +113,8 @@ export interface ServerConfig {
   /** The history that automatic compactions leave: a number of revisions, or of hours, or a time
    * such as `30m`. @default 0: there are none */
   readonly autoCompactionRetention: string;
-  /** Becomes the policy's `history-mib`, if it has none. `auto`: a quarter of the memory limit.
-   * @default null */
-  readonly historyMib: number | 'auto' | null;
+  /** Becomes the policy's `history-mib`, if it has none. @default null */
+  readonly historyMib: number | null;
   /** More addresses for ZooKeeper's protocol, such as its port 2181. @default none */
   readonly zookeeperListen: readonly string[];
   /** Serve ZooKeeper's clients without the secret and without a certificate. @default false */
@@ -172,9 +171,11 @@ export interface ServerConfig {
   readonly stateCheck: number;
   /** Rate at which a running server checks its files for damage; 0: never. @default 4 MiB */
   readonly scrubBytesPerSecond: number;
-  /** Memory limit of the state, bytes; 0: none. At the limit this server, as leader, refuses writes
-   * that add to the state. @default null: depends on the machine's memory (state-bounds.ts) */
+  /** Limit of the stored data, bytes; 0: none. At the limit this server, as leader, refuses writes
+   * that add to the state. @default null: a third of the disk */
   readonly stateBytesMax: number | null;
+  /** Memory of this server, bytes. @default null: its container's, or half of the machine's */
+  readonly memoryBytesMax: number | null;
 }
 
 /** Unchecked settings: strings from flags and environment, any YAML value from a file. */
@@ -293,8 +294,7 @@ const settings: readonly Setting[] = [
   {
     name: 'historyMib',
     fallback: null,
-    read: (raw) =>
-      raw === 'auto' ? raw : size(keyHistorySetting.least, keyHistorySetting.most, mebibyte)(raw),
+    read: size(keyHistorySetting.least, keyHistorySetting.most, mebibyte),
   },
   {
     name: 'zookeeperListen',
@@ -328,6 +328,7 @@ const settings: readonly Setting[] = [
   { name: 'stateCheck', fallback: 600_000, read: duration(0, 1_000_000_000) },
   { name: 'scrubBytesPerSecond', fallback: 4_194_304, read: size(0, 10_000_000_000) },
   { name: 'stateBytesMax', fallback: null, read: size(0, 1_000_000_000_000_000) },
+  { name: 'memoryBytesMax', fallback: null, read: size(256 * mebibyte, 1_000_000_000_000_000) },
 ];
 
 /** Reads and checks the secret; null: none. */

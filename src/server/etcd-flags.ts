@@ -48,6 +48,9 @@ const limits: Readonly<Record<string, readonly [string, number]>> = {
   'max-request-bytes': ['maxRequestBytes', commandBytesMax],
 };
 
+/** etcd keeps its history until its quota is full, which is 2 GiB by default. */
+const historyMib = 2048;
+
 const ownAuthority = 'use an authority that signs only the allowed clients';
 
 /** Settings that must not be ignored, and what to do instead. */
@@ -86,7 +89,7 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
     const todo = 'restore a snapshot of it into another folder, as docs/from-etcd.md describes';
     throw wrong(`${data} contains the data of etcd: ${todo}`);
   }
-  const flags: Record<string, unknown> = { id, data, mdns: false, historyMib: 'auto' };
+  const flags: Record<string, unknown> = { id, data, mdns: false, historyMib };
   for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
   Object.assign(flags, peerFlags(given, id, start.hasSecret));
   const warnings: string[] = [];

@@ -17,7 +17,6 @@ import { portOf } from '../wire/bytes/addresses.js';
 import { encodeCommand } from '../wire/log/command-codec.js';
 import type { ServerConfig } from './config.js';
 import { hashText, usesTls } from './http-settings.js';
-import { stateBounds } from './state-bounds.js';
 
 /** Time between two looks, milliseconds. */
 const lookMillis = 250;
@@ -41,7 +40,6 @@ export type UpkeepSettings = Pick<
   | 'autoCompactionMode'
   | 'autoCompactionRetention'
   | 'historyMib'
-  | 'stateBytesMax'
 >;
 
 /** See the head of the file. */
@@ -103,15 +101,12 @@ export class EtcdUpkeep {
   }
 
   #historyLimit(state: StateView): Command | null {
-    const { historyMib, stateBytesMax } = this.#settings;
-    const { name, least, most } = keyHistorySetting;
+    const { historyMib } = this.#settings;
+    const { name } = keyHistorySetting;
     const { index, words } = state.policy();
     if (historyMib === null || words.some((word) => word.name === name) || !this.#leads)
       return null;
-    const { total = 0, heap = 0 } = stateBounds(stateBytesMax || null) ?? {};
-    const quarter = Math.floor(Math.min(total, heap) / 4 / 2 ** 20);
-    const value = historyMib === 'auto' ? Math.min(Math.max(least, quarter), most) : historyMib;
-    return { op: 'setPolicy', words: [{ name, value: String(value) }], expectedIndex: index };
+    return { op: 'setPolicy', words: [{ name, value: String(historyMib) }], expectedIndex: index };
   }
 
   #compaction(state: StateView): Command | null {

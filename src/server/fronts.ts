@@ -18,6 +18,7 @@ import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
 import { apisOf, hostNamesOf, usesTls } from './http-settings.js';
+import { memoryBudget } from './memory-budget.js';
 import type { Security } from './security.js';
 import { adminServerOf, createZooKeeperFront } from './zookeeper-settings.js';
 
@@ -69,6 +70,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const grpc: GrpcFront = new GrpcFront({
     ...shared,
     requestBytesMax: config.maxRequestBytes,
+    heldBytesMax: memoryBudget(config.memoryBytesMax).clientBuffers,
     audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
     apis: (backend) => [...apisOf(config, backend), adminServerOf(config, zooKeeper, backend)],

@@ -13,6 +13,7 @@ import type { Certificates } from '../transport/clients/http-access.js';
 import { hostOf } from '../wire/bytes/addresses.js';
 import { readCertificates } from './auth/certificate-files.js';
 import type { ServerConfig } from './config.js';
+import { memoryBudget } from './memory-budget.js';
 import { etcdStorage } from './migration/etcd-storage.js';
 
 /** The hash from which etcd's ids of clusters and members come. */
@@ -28,6 +29,7 @@ export function apisOf(config: ServerConfig, backend: Backend): readonly Api[] {
     progressMillis: config.watchProgressNotifyInterval,
     txnOpsMax: config.maxTxnOps,
     requestBytesMax: config.maxRequestBytes,
+    watchMemoryMax: memoryBudget(config.memoryBytesMax).clientBuffers,
     storage: etcdStorage,
   });
   return [etcd, quorateApi(backend, config.recordBytesMax)];

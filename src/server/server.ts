@@ -32,13 +32,14 @@ import { bootstrapAlone, randomHex, sha256 } from './folder/bootstrap.js';
 import { CopyDetector } from './folder/copy-detector.js';
 import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
 import { finished } from './folder/disk-faults.js';
-import { diskUse } from './folder/disk-use.js';
+import { DiskUse } from './folder/disk-use.js';
 import { markRanTwice } from './folder/ran-twice.js';
 import { repairFolder, seedsOf } from './folder/repair.js';
 import { RestoredDirectory } from './folder/restored-directory.js';
 import { keptBytesMax } from './folder/segment-bytes.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { LocalDialer } from './local-dialer.js';
+import { memoryBudget } from './memory-budget.js';
 import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
@@ -46,7 +47,6 @@ import { checkPort } from './process/port-check.js';
 import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
 import { type Security, securityOf } from './security.js';
-import { stateBounds } from './state-bounds.js';
 import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
 import { tracesOf } from './traces/trace-settings.js';
 
@@ -223,6 +223,7 @@ class RunningServer implements ServerRun {
     const run = randomHex(runIdBytes);
     this.#transport = this.#network(surroundings, { seed: rng.uint32(), run: run });
     const copies = this.#copyDetector();
+    const disk = new DiskUse(config.data);
     this.#restored = this.#restoredDirectory();
     this.#replica = new Replica(
       { ...this.#replicaOptions(others, signer), run },
@@ -233,7 +234,8 @@ class RunningServer implements ServerRun {
         meters: this.#fronts.meters,
         transport: this.#transport,
         folder,
-        gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: diskUse(config.data) },
+        gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
+        diskSpace: () => disk.space(),
         client: (stream) => this.accept(stream),
         clients: () => this.#fronts.all.reduce((sum, { clients }) => sum + clients, 0),
         ...surroundings.reports,
@@ -291,8 +293,14 @@ class RunningServer implements ServerRun {
     const { host, port, advertise, mdns, secret, cluster: clusterName } = this.#config;
     const { privateKey } = this.#folder.identity;
     const http = { certificates, httpListen: this.#httpListen };
+    const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
+    const limits = {
+      socketsMax,
+      consensusQueueBytesMax: peerQueue,
+      forwardQueueBytesMax: peerQueue,
+    };
     return createTransport(
-      { privateKey, host, port, advertise, mdns, clusterName, secret, socketsMax, ...http },
+      { privateKey, host, port, advertise, mdns, clusterName, secret, ...limits, ...http },
       {
         clock: nodeClock,
         log: this.#log,
@@ -523,6 +531,7 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
     electionTicksMin + 1,
     Math.round(config.electionTimeoutMax / tickMillis),
   );
+  const memory = memoryBudget(config.memoryBytesMax);
   return {
     tickMillis,
     snapshotEntries: config.snapshotEntries,
@@ -531,7 +540,7 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
     versions: machineVersions,
     laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax(segmentBytes)),
     stateCheckMillis: config.stateCheck,
-    stateBounds: stateBounds(config.stateBytesMax),
+    stateBounds: { total: config.stateBytesMax, heap: memory.stateHeap },
     raft: {
       ...raftOptionsDefault,
       heartbeatTicks: ticksPerHeartbeat,
@@ -539,6 +548,8 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
       electionTicksMax,
       transferTicksMax: electionTicksMax,
       unanimousTicks: unanimousTimeouts * electionTicksMax,
+      uncommittedBytesMax: memory.uncommitted,
+      tailBytesMax: memory.logTail,
     },
     policy: {
       ...defaultPolicy,

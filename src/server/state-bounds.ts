@@ -6,7 +6,7 @@
 
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
-import type { StateBounds } from '../replica/health/state-quota.js';
+import type { Weight as StateBounds } from '../machine/state-part.js';
 
 /** Default share of the machine's memory. The rest is for messages, garbage, new snapshots and the
  * system. */

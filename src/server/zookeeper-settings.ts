@@ -6,7 +6,6 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { getHeapStatistics } from 'node:v8';
 import { QuorateError } from '../base/errors.js';
 import { type Credentials, Pass } from '../front/base/gate.js';
 import type { Api, Backend, Page } from '../front/grpc/api.js';
@@ -16,12 +15,12 @@ import type { ZooKeeperDeps } from '../front/zookeeper/zookeeper-ports.js';
 import type { ClientPath } from '../grpc/methods.js';
 import { portOf } from '../wire/bytes/addresses.js';
 import type { ServerConfig } from './config.js';
+import { memoryBudget } from './memory-budget.js';
 import { openFiles } from './process/open-files.js';
 
-/** The shares of the sockets and of the heap that ZooKeeper's clients may use. The rest is for
- * other servers, other clients and the state. */
+/** The share of the sockets that ZooKeeper's clients may use. The rest is for other servers and
+ * other clients. */
 const socketShare = 0.9;
-const heapShare = 0.2;
 
 /** What the front end gets from the server. */
 interface Given extends Pick<ZooKeeperDeps, 'clock' | 'log' | 'meters' | 'gate' | 'saslUsers'> {
@@ -36,7 +35,7 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
     timeoutMillisMax: config.zookeeperTimeoutMax,
     requestBytesMax: config.zookeeperRequestBytesMax,
     connectionsMax: Math.floor(Math.min(given.sockets, 2 ** 20) * socketShare),
-    heldBytesMax: Math.floor(getHeapStatistics().heap_size_limit * heapShare),
+    heldBytesMax: memoryBudget(config.memoryBytesMax).zooKeeper,
   };
   const [first] = config.zookeeperListen;
   const dataDir = resolve(config.data);

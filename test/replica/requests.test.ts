@@ -12,6 +12,7 @@ import type { Proposal } from '../../src/raft/inputs.js';
 import type { Outcome } from '../../src/replica/api.js';
 import { type Driver, Refs } from '../../src/replica/consensus/driver.js';
 import { Requests } from '../../src/replica/consensus/requests.js';
+import type { Admission } from '../../src/replica/health/state-quota.js';
 import { entry } from '../raft/lone-core.js';
 import { HandClock } from './hand-clock.js';
 
@@ -29,7 +30,7 @@ class Stage {
   reach = Number.POSITIVE_INFINITY;
   hasLink = true;
   gated: ErrorInfo | null = null;
-  quota: ErrorInfo | null = null;
+  quota: Admission = { ok: true, value: null };
   readonly requests: Requests;
 
   constructor() {
@@ -114,9 +115,19 @@ test('a leader that takes no commands takes those that pass', () => {
   assert.is(stage.proposals.length, 2);
 });
 
+test('memory that a command has reserved is released once, when it is answered', () => {
+  const stage = inLog();
+  let releases = 0;
+  stage.quota = { ok: true, value: () => void releases++ };
+  stage.execute();
+  assert.is(releases, 0);
+  stage.requests.stop({ code: 'STOPPING', message: 'stopping' });
+  assert.is(releases, 1);
+});
+
 test('a leader takes nothing that the state has no space for; the others do not check', () => {
   const stage = inLog();
-  stage.quota = { code: 'STATE_FULL', message: 'full' };
+  stage.quota = { ok: false, error: { code: 'STATE_FULL', message: 'full' } };
   stage.execute();
   assert.equal(stage.answers, ['STATE_FULL']);
   assert.is(stage.proposals.length, 1);

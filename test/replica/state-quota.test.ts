@@ -6,31 +6,44 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Command } from '../../src/machine/commands/commands.js';
-import { StateQuota } from '../../src/replica/health/state-quota.js';
-import { encodeCommand } from '../../src/wire/log/command-codec.js';
+import {
+  type DiskSpace,
+  type StateBounds,
+  StateQuota,
+} from '../../src/replica/health/state-quota.js';
+import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, text } from '../machine/fixtures.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 
 const mebibyte = 1024 * 1024;
 
-/** A quota of a megabyte, a part of it in the heap. */
+/** A quota over a machine of its own. */
 class Stage {
   readonly bench = new Bench();
   readonly clock = new HandClock();
   readonly log = new EventLog();
   readonly quota: StateQuota;
+  disk: DiskSpace | null = null;
 
-  constructor(bounds: { total: number; heap: number } | null) {
+  constructor(bounds: StateBounds | null) {
     const { clock, log, bench } = this;
-    this.quota = new StateQuota(bounds, { clock, log, machine: bench.machine });
+    this.quota = new StateQuota(bounds, {
+      clock,
+      log,
+      machine: bench.machine,
+      diskSpace: () => this.disk,
+      execute: (command, answer) =>
+        answer({ ok: true, value: bench.apply(decodeCommand(command)) }),
+    });
   }
 
   /** What is said to a command. */
   validate(command: Command): string | null {
     this.clock.pass(1000);
     this.quota.ticked();
-    return this.quota.error(encodeCommand(command))?.code ?? null;
+    const admission = this.quota.admit(encodeCommand(command));
+    return admission.ok ? null : admission.error.code;
   }
 }
 
@@ -52,7 +65,7 @@ test('it is told from four fifths on; at the bound only what frees passes', () =
   assert.equal([stage.validate(put), quota.line], [null, null]);
   for (let i = 7; i < 9; i++) bench.put(`key ${i}`, 'v'.repeat(100_000));
   assert.is(stage.validate(put), null);
-  assert.match(quota.line ?? '', /uses 86 % of its limit, 1 MiB .*state-bytes-max.*delete keys/);
+  assert.match(quota.line ?? '', /uses 86 % of its limit, 1 MiB; .*delete data.*state-bytes-max/);
   for (let i = 9; i < 12; i++) bench.put(`key ${i}`, 'v'.repeat(100_000));
   assert.is(stage.validate(put), 'STATE_FULL');
   assert.match(quota.line ?? '', /writes that add data are rejected/);
@@ -65,21 +78,93 @@ test('it is told from four fifths on; at the bound only what frees passes', () =
   bench.apply({ op: 'compactKeys', tag: null, revision: bench.machine.revision });
   assert.equal([stage.validate(put), quota.line], [null, null]);
   assert.equal(log.events, [
-    'the data in memory is close to its limit',
-    'the data in memory is far from its limit again',
+    'the data is close to its limit',
+    'the data is far from its limit again',
   ]);
 });
 
+const grant: Command = { op: 'grantLease', tag: null, lease: 0, ttlMillis: 60_000 };
+
 test('the heap has a bound of its own, and without bounds nothing is said', () => {
-  const stage = new Stage({ total: 1e9, heap: 10_000 });
+  const stage = new Stage({ total: 0, heap: 10_000 });
   const free = new Stage(null);
-  for (let i = 0; i < 100; i++) {
-    stage.bench.put(`key ${i}`, '');
-    free.bench.put(`key ${i}`, '');
-  }
+  for (let i = 0; i < 100; i++) for (const { bench } of [stage, free]) bench.apply(grant);
   assert.is(stage.validate(put), 'STATE_FULL');
-  assert.match(stage.quota.line ?? '', /Node's heap/);
+  assert.match(stage.quota.line ?? '', /delete leases.*memory-bytes-max/);
   assert.equal([free.validate(put), free.quota.line, free.quota.usages()], [null, null, []]);
+});
+
+test('by default the data may take a third of the disk, also of one that has grown', () => {
+  const stage = new Stage({ total: null, heap: 1e9 });
+  for (let i = 0; i < 12; i++) stage.bench.put(`key ${i}`, 'v'.repeat(100_000));
+  assert.is(stage.validate(put), null, 'the size of the disk is not known');
+  stage.disk = { totalBytes: 3 * mebibyte, freeBytes: mebibyte };
+  assert.is(stage.validate(put), 'STATE_FULL');
+  stage.disk = { totalBytes: 6 * mebibyte, freeBytes: 4 * mebibyte };
+  assert.is(stage.validate(put), null);
+});
+
+const append = { op: 'append', tag: null, stream: 's', records: [text('r')] } as const;
+const expiring = (n: number) => ({ ...put, key: text(`${n}`), ttlMillis: 60_000 });
+const bursts: Readonly<Record<string, (n: number) => Command>> = {
+  leases: () => grant,
+  streams: (n) => ({ ...append, stream: `s${n}` }),
+  'keys of records': (n) => ({ ...append, key: `${n}`.padEnd(255) }),
+  'keys that expire': expiring,
+  transactions: (n) => {
+    const success = Array.from({ length: 10 }, (_, i) => expiring(n * 10 + i));
+    return { op: 'txn', tag: null, compares: [], success, failure: [] };
+  },
+};
+
+for (const [name, commandOf] of Object.entries(bursts)) {
+  test(`a burst does not overshoot the limit of the heap, and can reach it: ${name}`, () => {
+    const stage = new Stage({ total: 0, heap: 100_000 });
+    let count = 0;
+    for (let round = 0; stage.validate(put) === null; round++) {
+      assert.ok(round < 100, 'reservations are released');
+      const commands = Array.from({ length: 1000 }, () => commandOf(count++));
+      const admissions = commands.map((command) => stage.quota.admit(encodeCommand(command)));
+      for (const [at, admission] of admissions.entries()) {
+        if (!admission.ok) continue;
+        stage.bench.apply(commands[at] as Command);
+        admission.value?.();
+      }
+    }
+    const used = stage.quota.usages()[0]?.used ?? 0;
+    assert.ok(used >= 100_000 && used < 105_000, `${used} bytes`);
+  });
+}
+
+test('the history is compacted only when the quota or the disk runs short', () => {
+  const rewritten = (stage: Stage): number => {
+    for (let i = 0; i < 200; i++) {
+      stage.bench.put('k', 'v'.repeat(100_000));
+      assert.equal([stage.validate(put), stage.quota.line], [null, null]);
+    }
+    const { revision, keyChanges } = stage.bench.machine;
+    return revision - keyChanges.compactedRevision;
+  };
+  assert.ok(rewritten(new Stage({ total: 100 * mebibyte, heap: 1e9 })) >= 200);
+  const smallDisk = new Stage({ total: 0, heap: 1e9 });
+  smallDisk.disk = { totalBytes: 1e9, freeBytes: 4 * mebibyte };
+  for (const stage of [new Stage({ total: 12 * mebibyte, heap: 1e9 }), smallDisk]) {
+    const kept = rewritten(stage);
+    assert.ok(kept >= 15 && kept <= 90, `${kept} revisions`);
+  }
+});
+
+test('a full store keeps a small history, and a large deletion alone ends the alarm', () => {
+  const stage = new Stage({ total: 20 * mebibyte, heap: 1e9 });
+  const { bench } = stage;
+  for (let i = 0; i < 220; i++) bench.put(`key ${i % 208}`, 'v'.repeat(100_000));
+  assert.equal(
+    [stage.validate(put), bench.machine.keyChanges.compactedRevision],
+    ['STATE_FULL', 0],
+  );
+  bench.apply(deletion);
+  for (let tick = 0; tick < 20; tick++) stage.validate(put);
+  assert.equal([stage.validate(put), stage.quota.line], [null, null]);
 });
 
 test.run();

@@ -97,6 +97,7 @@ test('nothing said gives the defaults', () => {
     stateCheck: 600_000,
     scrubBytesPerSecond: 4_194_304,
     stateBytesMax: null,
+    memoryBytesMax: null,
   });
 });
 

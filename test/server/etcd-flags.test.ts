@@ -26,7 +26,7 @@ test('without flags, it has the ports and the folder of etcd', () => {
     id: 'default',
     data: 'default.etcd',
     mdns: false,
-    historyMib: 'auto',
+    historyMib: 2048,
     hostWhitelist: '*',
   };
   const ports = { listen: 'localhost:2380', etcdListen: 'localhost:2379' };
@@ -55,7 +55,7 @@ test('a static pod is translated, and the rest is named', () => {
       watchProgressNotifyInterval: 65_000,
       advertiseClientUrls: 'https://cp1.example:2379',
       advertisePeerUrls: 'https://10.0.0.1:2380',
-      ...{ historyMib: 'auto', autoCompactionRetention: '1h30m' },
+      ...{ historyMib: 2048, autoCompactionRetention: '1h30m' },
       ...{ maxTxnOps: '1000', maxRequestBytes: 4_194_304 },
     },
     warnings: [

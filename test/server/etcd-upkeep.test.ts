@@ -21,7 +21,6 @@ const defaults: UpkeepSettings = {
   autoCompactionMode: 'periodic',
   autoCompactionRetention: '0',
   historyMib: null,
-  stateBytesMax: null,
 };
 
 function world(settings: Partial<UpkeepSettings>) {
@@ -81,7 +80,7 @@ test('a compaction by revision leaves so many revisions', () => {
 });
 
 test('the leader sets the limit of the history, unless the policy has one', () => {
-  const { bench, machine, pass } = world({ historyMib: 'auto', stateBytesMax: 8 * 2 ** 20 });
+  const { bench, machine, pass } = world({ historyMib: 2 });
   assert.is(machine.keyHistoryBytesMax, 2 * 2 ** 20);
   bench.apply({
     op: 'setPolicy',

@@ -10,12 +10,12 @@ import { growingPercent } from '../../src/server/process/heap-growth.js';
 const test = suite('heap space');
 const mebibyte = 1024 * 1024;
 
-test('no heap grows by more than 64 MiB because of us, and none that has them already', () => {
-  for (let heap = 1; heap < 64; heap++) {
-    const grown = (heap * growingPercent(heap * mebibyte)) / 100;
-    assert.ok(grown > 63 && grown <= 64, `${heap} MiB grow by ${grown}`);
+test('a heap grows by the space for garbage, or by a quarter if that is more', () => {
+  for (let heap = 1; heap < 4000; heap++) {
+    const grown = (heap * growingPercent(heap * mebibyte, 64 * mebibyte)) / 100;
+    const wanted = Math.max(64, heap / 4);
+    assert.ok(grown > wanted * 0.95 && grown <= wanted, `${heap} MiB grow by ${grown}`);
   }
-  for (const heap of [64, 100, 4000]) assert.is(growingPercent(heap * mebibyte), 0);
 });
 
 test.run();

@@ -53,7 +53,8 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--catch-up-bytes <size>', 'log kept for servers that are behind (default: 512MiB)')
     .option('--state-check <time>', 'time between state corruption checks (default: 10m)')
     .option('--scrub-bytes-per-second <size>', 'rate of checking files for damage (default: 4MiB)')
-    .option('--state-bytes-max <size>', 'memory for stored data (default: 2/3 of all; 0: no limit)')
+    .option('--state-bytes-max <size>', 'limit of stored data (default: 1/3 of the disk; 0: none)')
+    .option('--memory-bytes-max <size>', "memory to use (default: the container's, or 1/2 of all)")
     .addHelpText('after', examples)
     .action(async (_options: unknown, command: Command) => {
       const { runServer } = await import('../../server/process/run.js');
@@ -87,7 +88,7 @@ function addEtcdOptions(start: Command): void {
     .option('--max-request-bytes <size>', "largest write of etcd's API (default: 1.5MiB)")
     .option('--auto-compaction-mode <mode>', 'periodic (default) or revision')
     .option('--auto-compaction-retention <n>', 'history to keep: 30m, hours, or revisions')
-    .option('--history-mib <n>', 'memory for the history of keys, if the policy sets none');
+    .option('--history-mib <n>', 'history of keys to keep, if the policy sets none');
 }
 
 function addZooKeeperOptions(start: Command): void {

@@ -38,7 +38,7 @@ const faultTexts: Readonly<Record<string, string>> = {
   notEmpty: 'has children; add --recursive to delete them too',
   noChildrenForEphemerals: 'cannot be created, because its parent is ephemeral',
   badArguments: 'is reserved, or has a character that ZooKeeper forbids',
-  quotaExceeded: 'would exceed a quota or the memory limit; delete other znodes first',
+  quotaExceeded: 'would exceed a quota or the limit of the data; delete other znodes first',
 };
 
 /** Opens a session, runs `command`, and ends the session. */

@@ -203,7 +203,7 @@ function addEtcd(page: Exposition, values: MetricValues): void {
     page.gauge(`etcd_${name}`, help, value);
   const state = usage('state');
   if (state !== undefined) {
-    const size = 'Memory that the stored data takes';
+    const size = 'Size of the stored data';
     page.gauge('etcd_mvcc_db_total_size_in_bytes', size, Math.ceil(state.used));
     page.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', size, Math.ceil(state.used));
     page.gauge('etcd_server_quota_backend_bytes', 'Limit of the stored data', state.limit);

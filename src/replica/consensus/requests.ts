@@ -21,6 +21,7 @@ import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
 import type { AppliedEntry, CommandOutcome } from '../api.js';
+import type { Admission } from '../health/state-quota.js';
 import type { Driver, Refs, RefusedRequest } from './driver.js';
 
 /** The most waiting requests of all kinds; more are refused with OVERLOADED. */
@@ -84,9 +85,9 @@ export interface RequestsDeps {
   readonly port: ForwardPort;
   /** Why the active machine version does not allow a command; null when it does. */
   readonly gate: (command: Uint8Array) => ErrorInfo | null;
-  /** Why this server, as the leader, rejects a command that would add to the state; null when it
-   * accepts the command. @default there is no limit */
-  readonly quota?: (command: Uint8Array) => ErrorInfo | null;
+  /** Whether the state has space for a command that this server, as the leader, would propose.
+   * @default there is no limit */
+  readonly quota?: (command: Uint8Array) => Admission;
   /** The last entry that this server can apply for now; limited while its disk is full.
    * @default there is no limit */
   readonly reach?: () => Index;
@@ -131,7 +132,7 @@ export class Requests {
     this.#clock = deps.clock;
     this.#port = deps.port;
     this.#gate = deps.gate;
-    this.#quota = deps.quota ?? (() => null);
+    this.#quota = deps.quota ?? (() => ({ ok: true, value: null }));
     this.#reach = deps.reach ?? (() => Number.POSITIVE_INFINITY);
   }
 
@@ -325,12 +326,15 @@ export class Requests {
   /** Why this server, as the leader, rejects a command now; null when it accepts it. */
   #error(command: Uint8Array): ErrorInfo | null {
     if (this.#refused !== null && !this.#passes(command)) return this.#refused;
-    return this.#quota(command);
+    return null;
   }
 
   #propose(request: Request): void {
+    const admission = this.#quota(request.command);
+    if (!admission.ok) return request.answer(admission);
+    const release = admission.value;
     const ref = this.#refs.next();
-    this.#proposed.set(ref, request);
+    this.#proposed.set(ref, release === null ? request : releasing(request, release));
     this.#driver.propose({
       ref,
       timeMillis: Math.floor(this.#clock.wallMillis()),
@@ -437,6 +441,15 @@ export class Requests {
       ...(request.code === 'OVERLOADED' ? { retryAfterMillis } : {}),
     };
   }
+}
+
+/** The same request, which calls `release` before it is answered. */
+function releasing({ command, answer, holdUntil }: Request, release: () => void): Request {
+  const released: Answer = (outcome) => {
+    release();
+    answer(outcome);
+  };
+  return { command, answer: released, holdUntil };
 }
 
 /** A committed command that cannot be decoded would stop every server, so this rejects it. */

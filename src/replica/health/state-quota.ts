@@ -1,53 +1,86 @@
 /**
- * Limits the size of the state, which every server holds in memory. At the limit, a leader rejects
- * commands that add data but accepts those that free some. Without a limit all servers would run
- * out of memory together. The server warns from 80 % on.
+ * Limits the size of the state: all of it, which is on the disk, and its parts that every server
+ * also holds in memory. At a limit, a leader rejects commands that add data but accepts those that
+ * free some. Without limits all servers would run out of disk or memory together. The server warns
+ * from 80 % on.
  *
- * Invariant: the limit applies to new commands only, never to entries in the log. So all servers
+ * Invariant: the limits apply to new commands only, never to entries in the log. So all servers
  * apply the same entries, even with different limits.
  */
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
+import { mebibyte } from '../../base/units.js';
 import type { Usage } from '../../base/usage.js';
 import type { CommandWeight } from '../../machine/command-format.js';
+import type { Command } from '../../machine/commands/commands.js';
 import { weightOf } from '../../machine/formats.js';
 import type { Machine } from '../../machine/machine.js';
-import type { StateWeight } from '../../machine/state-weight.js';
+import type { Weight } from '../../machine/state-part.js';
+import { heapGrowthOf, type StateWeight } from '../../machine/state-weight.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
+import type { Outcome } from '../api.js';
+import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
 
 /** The warning begins at the first share of a limit and ends below the second. */
 const nearShare = 0.8;
 const farShare = 0.75;
 
+/** The default quota, as a share of the disk. The rest is for the log, for pages of the store that
+ * are partly empty, and for a second copy while a snapshot arrives. */
+const diskShare = 1 / 3;
+
 /** How often streams are measured, milliseconds, and how many in one turn. */
 const roundMillis = 1000;
 const streamsAtOnce = 500;
 
-/** How much memory the state may take, bytes. */
+/** How large the state may become, bytes. */
 export interface StateBounds {
-  /** The whole state: `state-bytes-max`. */
-  readonly total: number;
-  /** Its part in the JavaScript heap. A full heap ends the process. */
+  /** The whole state: `state-bytes-max`. 0: no limit; null: a share of the disk. */
+  readonly total: number | null;
+  /** Its parts in memory. */
   readonly heap: number;
 }
 
-export interface StateQuotaDeps {
+/** The disk of the data directory. */
+export interface DiskSpace {
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+}
+
+export interface StateQuotaDeps extends HistoryCompactorDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly machine: Pick<Machine, 'weigh' | 'stream'>;
+  readonly machine: HistoryCompactorDeps['machine'] & Pick<Machine, 'weigh' | 'stream'>;
+  /** The last known figures; null: unknown. @default unknown */
+  readonly diskSpace?: () => DiskSpace | null;
 }
+
+/** Whether a command may be proposed. If it has reserved memory, the value is a function that
+ * releases it: call it once, when the command is answered. */
+export type Admission = Outcome<(() => void) | null>;
+
+const admitted: Admission = { ok: true, value: null };
+
+const overloaded: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'the writes in progress may fill the memory; try again shortly',
+  retryAfterMillis: 50,
+};
 
 /** The quota of one member. */
 export class StateQuota {
   readonly #bounds: StateBounds | null;
   readonly #deps: StateQuotaDeps;
   readonly #weight: StateWeight;
+  readonly #history: HistoryCompactor;
   #roundAt = Number.NEGATIVE_INFINITY;
   /** Used share of the limit that is closest to full. */
   #share = 0;
+  /** What the admitted commands that are not applied yet may add to the heap, bytes. */
+  #reservedBytes = 0;
   #isNear = false;
   #errors = 0;
 
@@ -56,6 +89,7 @@ export class StateQuota {
     this.#bounds = bounds;
     this.#deps = deps;
     this.#weight = deps.machine.weigh();
+    this.#history = new HistoryCompactor(deps);
   }
 
   /** For operators, near a limit: how full it is and what to do; else null. */
@@ -63,71 +97,119 @@ export class StateQuota {
     if (!this.#isNear) return null;
     const then =
       this.#share >= 1 ? 'writes that add data are rejected' : 'at 100 % no data can be added';
-    return `${this.#usedText()}; ${then}: ${todo}`;
+    const { used, todo } = this.#describe();
+    return `${used}; ${then}: ${todo}`;
   }
 
   get isFull(): boolean {
     return this.#share >= 1;
   }
 
-  /** Why this command is rejected at the limit; null when it is accepted. */
-  error(command: Uint8Array): ErrorInfo | null {
-    if (this.#share < 1 || weigh(command, this.#deps.machine) !== 'adds') return null;
-    this.#errors += 1;
-    return { code: 'STATE_FULL', message: `${this.#usedText()}: ${todo}` };
+  /** Decides about a command that this server would propose. The disk has space for the commands
+   * in progress. The heap may not: a few bytes can create a stream or a lease. */
+  admit(encoded: Uint8Array): Admission {
+    if (this.#bounds === null) return admitted;
+    const command = decoded(encoded);
+    const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
+    if (command === null || weightOf(command, hasStream) !== 'adds') return admitted;
+    const bytes = heapGrowthOf(command, hasStream);
+    const heap = bytes === 0 ? 0 : this.#measure().heap;
+    if (this.isFull) {
+      this.#errors += 1;
+      const { used, todo } = this.#describe();
+      return { ok: false, error: { code: 'STATE_FULL', message: `${used}: ${todo}` } };
+    }
+    if (bytes === 0) return admitted;
+    if (heap + this.#reservedBytes >= this.#bounds.heap) return { ok: false, error: overloaded };
+    this.#reservedBytes += bytes;
+    const release = (): void => {
+      this.#reservedBytes -= bytes;
+    };
+    return { ok: true, value: release };
   }
 
   /** Once a tick. */
   ticked(): void {
     if (this.#bounds === null) return;
-    const now = this.#deps.clock.monotonicMillis();
+    const { clock, log, diskSpace } = this.#deps;
+    const now = clock.monotonicMillis();
     if (now >= this.#roundAt && this.#weight.look(streamsAtOnce)) this.#roundAt = now + roundMillis;
-    const { total, heap } = this.#weight.now;
-    this.#share = Math.max(total / this.#bounds.total, heap / this.#bounds.heap);
+    const { total, heap } = this.#measure();
+    const freeBytes = diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
+    this.#history.check(total, Math.min(this.#limits().total - total, freeBytes));
     const isNear = this.#share >= (this.#isNear ? farShare : nearShare);
     if (isNear === this.#isNear) return;
     this.#isNear = isNear;
-    const { log } = this.#deps;
-    const fields = { bytes: total, heapBytes: heap, todo };
-    if (isNear) log.warn(fields, 'the data in memory is close to its limit');
-    else log.info({ bytes: total }, 'the data in memory is far from its limit again');
+    const fields = { bytes: total, heapBytes: heap };
+    if (isNear) log.warn({ ...fields, ...this.#describe() }, 'the data is close to its limit');
+    else log.info(fields, 'the data is far from its limit again');
   }
 
   /** Usage of each limit. */
   usages(): readonly Usage[] {
-    if (this.#bounds === null) return [];
     const { total, heap } = this.#weight.now;
-    const { total: limit, heap: heapLimit } = this.#bounds;
-    const overflows = this.#errors;
-    return [
-      { name: 'state', unit: 'bytes', used: total, limit, overflows },
-      { name: 'state-heap', unit: 'bytes', used: heap, limit: heapLimit, overflows: null },
+    const limits = this.#limits();
+    const usages: readonly Usage[] = [
+      { name: 'state', unit: 'bytes', used: total, limit: limits.total, overflows: this.#errors },
+      { name: 'state-heap', unit: 'bytes', used: heap, limit: limits.heap, overflows: null },
     ];
+    return usages.filter(({ limit }) => Number.isFinite(limit));
   }
 
-  #usedText(): string {
-    const { total, heap } = this.#weight.now;
-    const bounds = this.#bounds as StateBounds;
-    const isHeap = heap / bounds.heap > total / bounds.total;
-    const [used, limit] = isHeap ? [heap, bounds.heap] : [total, bounds.total];
-    const where = isHeap ? "Node's heap (--max-old-space-size)" : 'memory (state-bytes-max)';
-    const percent = Math.floor((used / limit) * 100);
-    return `the data in memory uses ${percent} % of its limit, ${mebibytes(limit)} of ${where}`;
+  /** The default follows the disk, so a volume that an operator enlarges needs no restart. */
+  #limits(): Weight {
+    const none = Number.POSITIVE_INFINITY;
+    if (this.#bounds === null) return { total: none, heap: none };
+    const { total, heap } = this.#bounds;
+    if (total !== null) return { total: total === 0 ? none : total, heap };
+    return { total: defaultQuota(this.#deps.diskSpace?.()?.totalBytes ?? none), heap };
+  }
+
+  #measure(): Weight {
+    const [used, limits] = [this.#weight.now, this.#limits()];
+    this.#share = Math.max(used.total / limits.total, used.heap / limits.heap);
+    return used;
+  }
+
+  /** Describes the limit that is closest to full. */
+  #describe(): { readonly used: string; readonly todo: string } {
+    const [used, limits] = [this.#weight.now, this.#limits()];
+    const part = used.heap / limits.heap > used.total / limits.total ? 'heap' : 'total';
+    const percent = Math.floor((used[part] / limits[part]) * 100);
+    const limit = Math.ceil(limits[part] / mebibyte);
+    const { what, todo } = texts[part];
+    return { used: `${what} uses ${percent} % of its limit, ${limit} MiB`, todo };
   }
 }
 
-const todo = 'delete keys or trim streams, or raise the limit on all servers if they have memory';
+const texts = {
+  total: {
+    what: 'the data',
+    todo: 'delete data and compact the history, or raise state-bytes-max on all servers',
+  },
+  heap: {
+    what: 'the data in memory',
+    todo: 'delete leases, streams or groups, or raise memory-bytes-max on all servers',
+  },
+} as const;
 
-function mebibytes(bytes: number): string {
-  return `${Math.ceil(bytes / 2 ** 20)} MiB`;
+/** The default of `state-bytes-max` on a disk of this size, bytes. */
+export function defaultQuota(diskBytes: number): number {
+  return Math.floor(diskBytes * diskShare);
 }
 
 /** Whether an encoded command adds to the state, frees space or does neither. */
-export function weigh(command: Uint8Array, machine: Pick<Machine, 'stream'>): CommandWeight {
+export function weigh(encoded: Uint8Array, machine: Pick<Machine, 'stream'>): CommandWeight {
+  const command = decoded(encoded);
+  return command === null ? 'adds' : weightOf(command, (name) => machine.stream(name) !== null);
+}
+
+/** Null: the bytes are no command. */
+function decoded(command: Uint8Array): Command | null {
   try {
-    return weightOf(decodeCommand(command), (name) => machine.stream(name) !== null);
+    return decodeCommand(command);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    return 'adds';
+    return null;
   }
 }

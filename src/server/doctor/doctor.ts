@@ -14,8 +14,10 @@ import {
   checkDisk,
   checkFiles,
   checkListen,
+  checkMemory,
   checkMulticast,
   checkNames,
+  checkSpace,
   checkVersions,
 } from './machine-checks.js';
 
@@ -39,7 +41,9 @@ export async function* examine(
   yield* await checkNames([formatAddress(config), ...config.advertise, ...others]);
   yield await checkMulticast(config);
   yield await checkClock();
+  yield checkMemory(config.memoryBytesMax);
   yield await checkDisk(config.data);
+  yield await checkSpace(config);
   const answers = await Promise.all(others.map((address) => ask(config, address)));
   yield* checkCluster(here.status === null ? answers : [here, ...answers]);
 }

@@ -10,8 +10,11 @@ import * as fs from 'node:fs/promises';
 import { isIP } from 'node:net';
 import * as path from 'node:path';
 import { silentLog } from '../../base/log.js';
+import { mebibyte } from '../../base/units.js';
+import { defaultQuota } from '../../replica/health/state-quota.js';
 import { formatAddress, hostOf, isLoopbackHost } from '../../wire/bytes/addresses.js';
 import type { ServerConfig } from '../config.js';
+import { availableMemory, memoryBudget, memoryBytesAdvised } from '../memory-budget.js';
 import { socketsMax } from '../process/open-files.js';
 import { checkPort } from '../process/port-check.js';
 import { programVersion } from '../program-version.js';
@@ -46,6 +49,40 @@ export function checkFiles(): Finding {
   const count = Number.isFinite(sockets) ? `up to ${sockets}` : 'any number of';
   if (complaint === null) return finding('files', 'ok', `this machine allows ${count} connections`);
   return finding('files', 'warning', `${complaint}; now there can be ${sockets} connections`);
+}
+
+/** Checks that a server has enough memory, and does not expect more than there is. */
+export function checkMemory(wanted: number | null, memory = availableMemory()): Finding {
+  const { total } = memoryBudget(wanted, memory);
+  const there = Math.min(memory.container || memory.machine, memory.machine);
+  const shown = `a server may use ${mebibytes(total)}`;
+  if (total > there) {
+    const message = `${shown}, but there are only ${mebibytes(there)}: lower memory-bytes-max`;
+    return finding('memory', 'problem', message);
+  }
+  if (total >= memoryBytesAdvised) return finding('memory', 'ok', shown);
+  const todo = `give it ${mebibytes(memoryBytesAdvised)}`;
+  return finding('memory', 'warning', `${shown}, which large requests can exceed: ${todo}`);
+}
+
+/** Checks that the quota fits the disk. */
+export async function checkSpace({
+  data,
+  stateBytesMax,
+}: Pick<ServerConfig, 'data' | 'stateBytesMax'>): Promise<Finding> {
+  const stats = await fs.statfs(await existing(path.resolve(data))).catch(() => null);
+  const diskBytes = stats === null ? 0 : stats.blocks * stats.bsize;
+  const quota = stateBytesMax ?? defaultQuota(diskBytes);
+  if (quota === 0) return finding('space', 'ok', 'only the disk limits the data');
+  const shown = `the data may take ${mebibytes(quota)}`;
+  if (diskBytes === 0 || quota <= diskBytes / 2) return finding('space', 'ok', shown);
+  const todo = 'enlarge it, or lower state-bytes-max';
+  const message = `${shown}, so the disk of ${mebibytes(diskBytes)} may fill up first: ${todo}`;
+  return finding('space', 'warning', message);
+}
+
+function mebibytes(bytes: number): string {
+  return `${Math.round(bytes / mebibyte)} MiB`;
 }
 
 /** Checks that a server can listen and be reached. @param running the server that already listens

@@ -1,26 +1,53 @@
 /**
- * How full the disk of the data folder is. The disk is asked in the background, once a minute at
- * most, so a disk that hangs blocks nobody.
+ * The size of the disk of the data directory, and how full it is. The disk is asked in the
+ * background, once a second at most, so a disk that hangs blocks nobody.
  */
 
-import { statfs } from 'node:fs';
+import { type StatsFs, statfs } from 'node:fs';
+import type { DiskSpace } from '../../replica/health/state-quota.js';
 
-const lookMillis = 60_000;
+const lookMillis = 1000;
 
-/** Returns a function for the last known share, in whole percent as `df` shows it; null: unknown. */
-export function diskUse(path: string): () => number | null {
-  let percent: number | null = null;
-  let lookAt = 0;
-  const use = (): number | null => {
-    if (performance.now() < lookAt) return percent;
-    lookAt = Number.POSITIVE_INFINITY;
-    statfs(path, (error, stats) => {
-      lookAt = performance.now() + lookMillis;
-      const used = error === null ? stats.blocks - stats.bfree : 0;
-      percent = used > 0 ? Math.ceil((100 * used) / (used + stats.bavail)) : null;
+/** Gossip sends each new percentage to all members, so it changes once a minute at most. */
+const percentMillis = 60_000;
+
+/** The last known figures of a disk. */
+export class DiskUse {
+  readonly #path: string;
+  #stats: StatsFs | null = null;
+  #lookAt = 0;
+  #percent: number | null = null;
+  #percentAt = 0;
+
+  constructor(path: string) {
+    this.#path = path;
+    this.#look();
+  }
+
+  /** Null: unknown. Some network file systems do not report their size. */
+  space(): DiskSpace | null {
+    this.#look();
+    if (this.#stats === null || this.#stats.blocks === 0) return null;
+    const { blocks, bavail, bsize } = this.#stats;
+    return { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
+  }
+
+  /** The used share, in whole percent as `df` shows it; null: unknown. */
+  percent(): number | null {
+    this.#look();
+    if (this.#stats === null || performance.now() < this.#percentAt) return this.#percent;
+    this.#percentAt = performance.now() + percentMillis;
+    const used = this.#stats.blocks - this.#stats.bfree;
+    this.#percent = used > 0 ? Math.ceil((100 * used) / (used + this.#stats.bavail)) : null;
+    return this.#percent;
+  }
+
+  #look(): void {
+    if (performance.now() < this.#lookAt) return;
+    this.#lookAt = Number.POSITIVE_INFINITY;
+    statfs(this.#path, (error, stats) => {
+      this.#lookAt = performance.now() + lookMillis;
+      if (error === null) this.#stats = stats;
     });
-    return percent;
-  };
-  use();
-  return use;
+  }
 }

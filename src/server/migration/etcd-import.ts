@@ -14,7 +14,7 @@ import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
 import { bumpedFloor, floorAt } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
-import type { StateBounds } from '../../replica/health/state-quota.js';
+import type { Weight as StateBounds } from '../../machine/state-part.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { Reported } from '../offline/backup.js';
 import { stateBounds } from '../state-bounds.js';

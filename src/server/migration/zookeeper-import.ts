@@ -17,12 +17,12 @@ import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
 import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import type { Weight as StateBounds } from '../../machine/state-part.js';
 import { permission } from '../../machine/znodes/acl.js';
 import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
 import { configPath, quotaTopOf, statsName } from '../../machine/znodes/znode-path.js';
 import type { ZnodeRow } from '../../machine/znodes/znode-rows.js';
 import { passwordBytes } from '../../machine/znodes/znodes.js';
-import type { StateBounds } from '../../replica/health/state-quota.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { stateBounds } from '../state-bounds.js';
 import {

@@ -1,35 +1,39 @@
 /**
- * Sets how much garbage may gather before V8 does a full collection. V8 derives this from the size
- * of the heap, which is small here, but also counts message buffers, which are outside the heap. By
- * default it stops a busy server several times a second to free 15 MB. So a small heap may grow by
- * a fixed space.
+ * Sets how much garbage may gather before V8 does a full collection, and how large its young
+ * generation becomes. V8 derives the first from the size of the heap, but also counts message
+ * buffers, which are outside the heap. By default it stops a busy server with a small heap several
+ * times a second to free 15 MB, and lets a large heap grow to four times its size. So every heap
+ * may grow by a fixed space.
  *
- * Invariant: this setting lets no heap grow by more than that space. A large heap keeps V8's
- * default: a percentage of it would be a lot of memory.
+ * Node.js fixes the sizes of the heap before it runs our code. So this uses the two flags that V8
+ * reads again at each collection.
  */
 
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import type { MemoryBudget } from '../memory-budget.js';
 
-/** Garbage that may gather, bytes: at 30 MB/s of buffers, one collection every two seconds. */
-const spaceBytes = 64 * 1024 * 1024;
+/** A large heap may grow by this much, or V8 would do little else than collect. */
+const percentMin = 25;
 
-/** Interval of the checks, milliseconds. V8 reads the percentage after each full collection. */
-const checkMillis = 1000;
+/** Interval of the checks, milliseconds: the young generation seldom doubles twice in it. */
+const checkMillis = 100;
 
-/** By how many percent a heap may grow; 0: V8's default. Exported for its test. */
-export function growingPercent(heapBytes: number): number {
-  return heapBytes >= spaceBytes ? 0 : Math.floor((spaceBytes / heapBytes) * 100);
+/** By how many percent a heap may grow. Exported for its test. */
+export function growingPercent(heapBytes: number, garbageBytes: number): number {
+  return Math.max(percentMin, Math.floor((garbageBytes / heapBytes) * 100));
 }
 
-/** Applies the setting until the process ends. It affects the whole process, which should run
+/** Applies the budget until the process ends. It affects the whole process, which should run
  * nothing but a server. */
-export function keepHeapSpace(): void {
-  let set = 0;
+export function limitHeapGrowth(budget: Pick<MemoryBudget, 'garbage' | 'youngGeneration'>): void {
+  let applied = '';
   const check = (): void => {
-    const percent = growingPercent(getHeapStatistics().used_heap_size);
-    if (percent === set) return;
-    set = percent;
-    setFlagsFromString(`--heap-growing-percent=${percent}`);
+    const percent = growingPercent(getHeapStatistics().used_heap_size, budget.garbage);
+    const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
+    const factor = 2 * (young?.space_size ?? 0) > budget.youngGeneration ? 1 : 2;
+    const flags = `--heap-growing-percent=${percent} --semi-space-growth-factor=${factor}`;
+    if (flags !== applied) setFlagsFromString(flags);
+    applied = flags;
   };
   check();
   setInterval(check, checkMillis).unref();

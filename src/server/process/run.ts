@@ -8,9 +8,10 @@ import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { type ConfigResult, type RawConfig, readConfig, type ServerConfig } from '../config.js';
+import { memoryBudget } from '../memory-budget.js';
 import { type Server, type StartedServer, startServer } from '../server.js';
 import { wantsTraces } from '../traces/trace-settings.js';
-import { keepHeapSpace } from './heap-growth.js';
+import { limitHeapGrowth } from './heap-growth.js';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
 import { type Reloadable, Reloader } from './reload.js';
 import { notifySystemd } from './systemd.js';
@@ -46,7 +47,7 @@ export async function runServer(
   endWithParent(log);
   const { config } = read;
   for (const warning of warnings) log.warn({}, warning);
-  keepHeapSpace();
+  limitHeapGrowth(memoryBudget(config.memoryBytesMax));
   // One listener for the whole run: a signal that arrives while listeners change is lost.
   let stop = (_: NodeJS.Signals): void => abandonStart(log);
   for (const signal of signals) process.on(signal, () => stop(signal));

@@ -1,0 +1,68 @@
+/**
+ * Compacts the history of keys when the quota or the disk runs short. The retention (`history-mib`)
+ * is one number for the whole cluster, and may be too much for a small disk. Every member checks
+ * its own space, and sends its compaction through the leader.
+ *
+ * Invariant: while there is space, or the history is a small part of the data, it compacts nothing.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import { mebibyte } from '../../base/units.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import type { Machine } from '../../machine/machine.js';
+import { encodeCommand } from '../../wire/log/command-codec.js';
+import type { Outcome } from '../api.js';
+
+/** Space is short when less is left than this share of the history. So history alone fills two
+ * thirds of the quota at most, which is below the warning and the alert. */
+const leftShare = 0.5;
+
+/** A history is worth a compaction from this share of the data on, and from this size. */
+const historyShareMin = 0.1;
+const historyBytesMin = mebibyte;
+
+/** Time after a compaction that failed, milliseconds. */
+const retryMillis = 1000;
+
+export interface HistoryCompactorDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly machine: Pick<Machine, 'revision' | 'keyChanges' | 'keyHistoryBytes'>;
+  readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
+}
+
+/** Compacts for one member. */
+export class HistoryCompactor {
+  readonly #deps: HistoryCompactorDeps;
+  #checkAt = Number.NEGATIVE_INFINITY;
+  /** The cluster has compacted up to here, though this member may not have applied that. */
+  #compacted = 0;
+
+  constructor(deps: HistoryCompactorDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Compacts the older half of the revisions, if that is needed.
+   * @param usedBytes the size of the state, with the history
+   * @param leftBytes how much more the quota and the disk allow
+   */
+  check(usedBytes: number, leftBytes: number): void {
+    const { clock, log, machine, execute } = this.#deps;
+    const historyBytes = machine.keyHistoryBytes;
+    const isLarge = historyBytes >= Math.max(historyBytesMin, usedBytes * historyShareMin);
+    if (!isLarge || leftBytes >= historyBytes * leftShare) return;
+    const { compactedRevision } = machine.keyChanges;
+    if (compactedRevision === machine.revision || compactedRevision < this.#compacted) return;
+    if (clock.monotonicMillis() < this.#checkAt) return;
+    const revision = compactedRevision + Math.ceil((machine.revision - compactedRevision) / 2);
+    this.#checkAt = Number.POSITIVE_INFINITY;
+    execute(encodeCommand({ op: 'compactKeys', tag: null, revision }), (outcome) => {
+      this.#checkAt = clock.monotonicMillis() + (outcome.ok ? 0 : retryMillis);
+      if (!outcome.ok) return;
+      this.#compacted = revision;
+      log.info({ revision, historyBytes }, 'compacted the history of keys, because space is short');
+    });
+  }
+}

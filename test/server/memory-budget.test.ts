@@ -1,0 +1,62 @@
+/**
+ * The memory of a server on different machines, and a real server that reaches its quota and leaves
+ * it again.
+ */
+
+import * as fs from 'node:fs';
+import * as os from 'node:os';
+import * as path from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
+import { checkMemory, checkSpace } from '../../src/server/doctor/machine-checks.js';
+import { createServer } from '../../src/server/embed.js';
+import { memoryBudget } from '../../src/server/memory-budget.js';
+
+const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-state-bounds-'));
+test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+
+const gibibyte = 2 ** 30;
+const memory = { machine: 16 * gibibyte, container: 0, heap: 4 * gibibyte };
+
+test("the memory is the setting, or the container's limit, or half of the machine", () => {
+  const total = (wanted: number | null, container: number): number =>
+    memoryBudget(wanted, { ...memory, container }).total / gibibyte;
+  assert.equal([total(null, 0), total(null, 2 ** 62), total(null, gibibyte)], [8, 8, 1]);
+  assert.is(total(2 * gibibyte, gibibyte), 2);
+});
+
+test('more memory gives the state more, within the heap of Node.js, but not the buffers', () => {
+  const { stateHeap, garbage, uncommitted, logTail } = memoryBudget(null, memory);
+  assert.equal([stateHeap, garbage, uncommitted, logTail], [2 ** 30, 2 ** 26, 2 ** 26, 2 ** 24]);
+  assert.is(memoryBudget(null, { ...memory, heap: 2 ** 28 }).stateHeap, 2 ** 26);
+});
+
+test('the doctor reports too little memory, and settings that the machine cannot keep', async () => {
+  const small = { ...memory, container: gibibyte / 4 };
+  assert.match(checkMemory(null, small).message, /256 MiB.*give it 512 MiB/);
+  assert.match(checkMemory(gibibyte, small).message, /only 256 MiB: lower memory-bytes-max/);
+  assert.is(checkMemory(null, memory).message, 'a server may use 8192 MiB');
+  const space = await checkSpace({ data: folder, stateBytesMax: 1e15 });
+  assert.match(space.message, /may fill up first/);
+});
+
+test('a server at its bound refuses what adds, takes what frees, and goes on', async () => {
+  const place = { listen: '127.0.0.1:0', data: path.join(folder, 'small'), mdns: false };
+  await using server = await createServer({ ...place, stateBytesMax: 1_000_000 });
+  await using client = await connect({ server });
+  const value = new Uint8Array(300_000);
+  const until = async (isSo: (alarm: string | null) => boolean): Promise<void> => {
+    while (!isSo(server.status().self.alarm)) await new Promise((go) => setTimeout(go, 5));
+  };
+  for (const key of ['a', 'b', 'c', 'd']) await client.put(key, value);
+  await until((alarm) => alarm?.includes('writes that add data are rejected') === true);
+  const refused = await client.append('more').catch((error) => error.code);
+  assert.is(refused, 'STATE_FULL');
+  const { revision } = await client.delete({ prefix: '' });
+  await client.compact(revision);
+  await until((alarm) => alarm === null);
+  assert.is((await client.append('more')).seq, 1);
+});
+
+test.run();
