@@ -16,7 +16,7 @@ import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
 import { type AuthRow, StateRowError } from './snapshot/state-rows.js';
 import type { Weight } from './state-part.js';
-import type { ZnodeRow } from './znodes/znode-rows.js';
+import { ZnodeImporting } from './znodes/znode-importing.js';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
 
@@ -40,9 +40,12 @@ export class MachineImporting {
     return { heap: keys.heap + znodes.heap, total: keys.total + znodes.total };
   }
 
-  /** Adds the next row of ZooKeeper's tree. A session needs its lease first. */
-  znodeRow(row: ZnodeRow): void {
-    this.#parts.znodes.restore(row);
+  /** Begins to add ZooKeeper's tree. A session needs its lease first. */
+  znodes(
+    tree: { readonly zxid: number; readonly nodes: number },
+    passwords: ReadonlyMap<LeaseId, Uint8Array>,
+  ): ZnodeImporting {
+    return new ZnodeImporting(this.#parts, tree, passwords);
   }
 
   /** Adds all users and roles. */

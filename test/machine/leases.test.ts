@@ -105,7 +105,7 @@ class Stage {
       store: this,
       streams: { expire: () => {} },
       groups: { release: () => {} },
-      znodes: { release: () => {}, tree: { ephemeralLoadOf: () => 0 } },
+      znodes: { release: () => {}, ephemeralLoadOf: () => 0 },
       timed: [],
     });
   }

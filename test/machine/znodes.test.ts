@@ -107,15 +107,14 @@ test('a multi that fails changes nothing, and has no events', () => {
   tree.write(set('/zookeeper'));
   const changed = state();
   assert.not.equal(changed, before, 'the comparison sees a change');
-  // Nodes that are newer than the last snapshot are changed in place, except in a multi.
   tree.write(create('/d'));
   tree.heard.length = 0;
   const own = { acl: [{ permissions: 31, ...ann }], mode: createMode.ephemeral };
   const ops = [set('/d'), remove('/a/b'), set('/a'), create('/a/b', own), remove('/c')];
   assert.is(tree.write({ op: 'multi', ops: [...ops, remove('/x')] }), zkError.noNode);
   assert.equal(tree.heard, []);
-  assert.equal(tree.book.tree.find('/d')?.data, text('/d'));
-  assert.equal(tree.book.tree.ephemeralsOf(tree.session), []);
+  assert.equal(tree.book.tree.find('/d')?.loadedData, text('/d'));
+  assert.equal([...tree.book.tree.ephemerals.pathsOf(tree.session)], []);
   assert.equal(tree.book.tree.childrenOf(tree.book.tree.find('/a') as never), ['b']);
   assert.is(tree.book.tree.find('/a')?.version, 0);
   assert.is(tree.write({ op: 'multi', ops }), zkError.none);
@@ -235,13 +234,13 @@ test('the ephemeral nodes of a session are limited, and large sessions expire on
   assert.is(tree.write(ephemerals('a', ephemeralLoadMax + 100)), zkError.quotaExceeded);
   assert.is(tree.write(ephemerals('a', ephemeralLoadMax)), zkError.none);
   assert.equal([tree.write(own), tree.write(create('/b'))], [zkError.quotaExceeded, zkError.none]);
-  tree.write(remove(tree.book.tree.ephemeralsOf(tree.session)[0] as string));
+  tree.write(remove([...tree.book.tree.ephemerals.pathsOf(tree.session)][0] as string));
   assert.is(tree.write(own), zkError.none);
   tree.session = 0;
   tree.connect();
   assert.is(tree.write(ephemerals('c', 100)), zkError.none);
   tree.pass(4001);
-  assert.equal([tree.book.sessions.size, tree.book.tree.ephemeralCount], [1, 1]);
+  assert.equal([tree.book.sessions.size, tree.book.tree.totals.ephemerals], [1, 1]);
   tree.pass(0);
   assert.is(tree.book.sessions.size, 0);
 });
@@ -291,7 +290,7 @@ test('the configuration node shows the newest configuration that was written', (
   const tree = new Tree();
   assert.ok(tree.book.isConfigOld);
   for (const index of [5, 5, 4]) tree.write({ op: 'setConfig', index, data: text(`v${index}`) });
-  assert.equal(tree.book.tree.find('/zookeeper/config')?.data, text('v5'));
+  assert.equal(tree.book.tree.find('/zookeeper/config')?.loadedData, text('v5'));
   assert.equal([tree.heard, tree.book.isConfigOld], [['3 /zookeeper/config'], false]);
 });
 
@@ -310,7 +309,6 @@ test('rows that contradict each other are refused', () => {
     if (!row.kind.startsWith('znode') && row.kind !== 'lease') continue;
     const refused = (error: unknown) => error instanceof StateRowError;
     assert.throws(() => restore(rows.toSpliced(at, 1)), refused, `without row ${at}`);
-    if (row.kind === 'znodeAcl') continue;
     assert.throws(() => restore(rows.toSpliced(at, 0, row)), refused, `row ${at} twice`);
   }
 });
@@ -351,14 +349,15 @@ test('entries of the scheme auth cannot multiply a long identity', () => {
   assert.is(tree.write({ op: 'multi', ops: ops.slice(0, 600) }), zkError.none);
 });
 
-test('an ACL that V8 cannot hash is no key of a Map, and survives a snapshot', () => {
+test('a long ACL survives a snapshot, and one that is too long is rejected', () => {
   const tree = new Tree();
   const long = (at: number) => ({ permissions: at, scheme: 'sasl', id: 'a'.repeat(1000) });
   const acl = [...open, ...Array.from({ length: 17 }, (_, at) => long(at))];
   for (const request of [create('/a', { acl }), create('/b', { acl }), set('/a')]) {
     assert.is(tree.write(request), zkError.none);
   }
-  assert.is(tree.book.tree.find('/a')?.acl.key, null);
+  const tooLong = Array.from({ length: 66 }, (_, at) => long(at));
+  assert.is(tree.write(create('/c', { acl: tooLong })), zkError.invalidAcl);
   const restoring = new MachineRestoring(tree.machine.freeze());
   for (const row of tree.rows()) restoring.take(row);
   const restored = restoring.finish();
@@ -389,7 +388,7 @@ test('a sequence that has overflowed is written as Java does', () => {
   assert.equal(suffixes, ['0000000007', '2147483647', '-2147483648', '-000000005']);
 });
 
-test('one command may set only so many quotas that it scans a million nodes', () => {
+test('one command may set only so many quotas that it scans 100,000 rows', () => {
   const tree = new Tree();
   const nodes = Array.from({ length: 10_000 }, (_, n) => create(`/a/${n}`));
   const stats = '/zookeeper/quota/a/zookeeper_stats';

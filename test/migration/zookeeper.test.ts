@@ -14,10 +14,12 @@ import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { saverOfStopped } from '../../src/cli/folder/snapshot.js';
 import { exportZnodes, importZnodes } from '../../src/cli/zk/zk-migration.js';
+import type { Znodes } from '../../src/machine/znodes/znodes.js';
 import { createServer } from '../../src/server/embed.js';
 import { filesOf } from '../../src/server/migration/zookeeper-files.js';
 import { importZooKeeper } from '../../src/server/migration/zookeeper-import.js';
 import { CommandStage, closeStages } from '../cli/command-stage.js';
+import { timeCheckpoint } from '../machine/time-checkpoint.js';
 import { withFolder } from '../server/with-folder.js';
 import { digestOf, RandomRequests } from '../zookeeper/random-requests.js';
 import { RealZooKeeper, testWithZooKeeper } from '../zookeeper/real-zookeeper.js';
@@ -85,18 +87,27 @@ async function imported(folder: string, change: (files: Files) => void): Promise
   const named = (kind: 'snapshot' | 'log') => filesOf(copy, kind).map(({ file }) => file);
   change({ snapshots: named('snapshot'), logs: named('log') });
   try {
-    const { rows } = (await importZooKeeper({ folder: copy })).machine.freeze();
-    // Equal lists may have several numbers.
-    const acls: unknown[] = [];
-    return [...{ [Symbol.iterator]: () => rows }].flatMap<unknown>((row) => {
-      if (row.kind === 'znodeAcl') acls.push(row.entries);
-      if (row.kind !== 'znode') return row.kind === 'znodeDeadline' ? row : [];
-      return { ...row, acl: acls[row.acl], data: row.data && Buffer.from(row.data).toString() };
+    const { machine } = await importZooKeeper({ folder: copy });
+    const { tree } = machine.znodes;
+    const nodes = [...tree.all()].map((node) => ({ ...node, data: textOf(tree.dataOf(node)) }));
+    const withDeadlines = nodes
+      .map(({ path }) => path)
+      .filter((path) => (machine.znodes as Znodes).deadlines.has(path));
+    // Sessions stay, because lease time stands still. A node's full duration begins at the import.
+    const isTimedThere = [0, 3_600_000, 3_600_001].map((uptimeMillis) => {
+      const meta = { index: machine.appliedIndex + 1, term: 1, timeMillis: 0 };
+      machine.apply(meta, { ...timeCheckpoint(uptimeMillis, 1), leaseMillis: 0 });
+      return tree.find('/timed') !== undefined;
     });
+    return { nodes, isTimedThere, withDeadlines };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     return error.message;
   }
+}
+
+function textOf(data: Uint8Array | null): string | null {
+  return data && Buffer.from(data).toString();
 }
 
 interface Files {
@@ -143,10 +154,9 @@ async function checkChanges(folder: string): Promise<void> {
   const expected = await imported(folder, ({ snapshots }) => {
     assert.ok(snapshots.length >= 3, snapshots.map((file) => basename(file)).join());
   });
-  assert.match(
-    JSON.stringify(expected, ['kind', 'id', 'ttlMillis']),
-    /Deadline","id":"\/box".*"id":"\/timed","ttlMillis":3600000/,
-  );
+  const { withDeadlines, isTimedThere } = expected as Record<string, unknown>;
+  assert.equal(withDeadlines, ['/box', '/timed']);
+  assert.equal(isTimedThere, [true, true, false]);
   for (const [name, change] of Object.entries(harmless)) {
     assert.equal(await imported(folder, change), expected, name);
   }

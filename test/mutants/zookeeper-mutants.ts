@@ -99,7 +99,7 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-large-sessions-expire-together',
     file: 'src/machine/leases/leases.ts',
-    from: 'keys += this.#parts.znodes.tree.ephemeralLoadOf(id);',
+    from: 'keys += this.#parts.znodes.ephemeralLoadOf(id);',
     to: '',
     killer: machine('the ephemeral nodes of a session are limited'),
     why: 'one entry deletes millions of nodes, and no server answers meanwhile',

@@ -31,7 +31,7 @@ class Server {
     store: noKeys,
     streams: { expire: () => {} },
     groups: { release: () => {} },
-    znodes: { release: () => {}, tree: { ephemeralLoadOf: () => 0 } },
+    znodes: { release: () => {}, ephemeralLoadOf: () => 0 },
     timed: [],
   });
   /** When the streams need a reading. */

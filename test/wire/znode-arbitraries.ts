@@ -13,7 +13,7 @@ import type {
 } from '../../src/machine/commands/znode-commands.js';
 import type { ZnodeRow } from '../../src/machine/znodes/znode-rows.js';
 import { caller } from './auth-arbitraries.js';
-import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js';
+import { bytes, counter, leaseId, line } from './basic-arbitraries.js';
 
 const is = <const T>(value: T): fc.Arbitrary<T> => fc.constant(value);
 const few = <T>(of: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(of, { maxLength: 3 });
@@ -73,7 +73,13 @@ export const znodeReply: fc.Arbitrary<ZnodeReply> = fc.record({
 
 /** Every row of the tree. */
 export const znodeRow: fc.Arbitrary<ZnodeRow> = fc.oneof(
-  fc.record({ kind: is('znodeTree'), zxid: counter, configIndex: counter, nodes: counter }),
+  fc.record({
+    kind: is('znodeTree'),
+    zxid: counter,
+    configIndex: counter,
+    nodes: counter,
+    sessions: counter,
+  }),
   fc.record({
     kind: is('znodeSession'),
     id: leaseId,
@@ -81,19 +87,6 @@ export const znodeRow: fc.Arbitrary<ZnodeRow> = fc.oneof(
     ...connection,
     identities,
     caller,
-    owner: caller,
-  }),
-  fc.record({ kind: is('znodeAcl'), entries: acl }),
-  fc.record({
-    kind: is('znode'),
-    ...{ path: line, data, acl: fc.nat(), czxid: counter, mzxid: counter, pzxid: counter },
-    ...{ ctime: counter, mtime: counter, version: fc.integer(), aversion: fc.integer() },
-    ...{ creates: fc.integer(), owner: leaseId, isContainer: fc.boolean(), ttlMillis: counter },
-  }),
-  fc.record({
-    kind: is('znodeDeadline'),
-    id: line,
-    ttlMillis: counter,
-    endMillis: fc.option(positive),
+    owners: few(caller),
   }),
 );

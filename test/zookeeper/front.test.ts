@@ -381,7 +381,7 @@ test('damaged requests cause no error in the server, and leave no memory behind'
     stage.pass(50);
   }
   assert.equal([stage.one.front.clients, heldBytes(stage)], [0, 0]);
-  assert.ok(stage.leader.znodes.tree.size > 10, 'many requests were still valid');
+  assert.ok(stage.leader.znodes.tree.totals.count > 10, 'many requests were still valid');
 });
 
 test.run();

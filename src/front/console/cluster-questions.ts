@@ -15,7 +15,7 @@ export const clusterQuestions: Answers<'cluster' | 'plan' | 'policy' | 'timeline
     answer: (_, { replica, mayWrite, isSignedIn, isOnThisHost }) => {
       const status = isOnThisHost ? replica.status() : statusBeyondHost(replica.status());
       const data = replica.usages().find(({ name }) => name === 'state') ?? null;
-      const znodes = replica.znodes?.zxid ? replica.znodes.tree.size : 0;
+      const znodes = replica.znodes?.zxid ? replica.znodes.tree.totals.count : 0;
       return { ...replica.details(), status, znodes, mayWrite, isSignedIn, data };
     },
   },

@@ -7,8 +7,8 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
+import { childrenSpan, deeperSpan, stemOf, type Znode } from '../../machine/znodes/znode.js';
 import { parentOf } from '../../machine/znodes/znode-path.js';
-import type { Znode } from '../../machine/znodes/znode-tree.js';
 import { type Context, charsOf } from './context.js';
 import { type Browsable, rowsMax } from './key-questions.js';
 import { leaseRow } from './lease-questions.js';
@@ -27,8 +27,7 @@ export const znodeSpace: Browsable = {
     let next: string | null = null;
     if (parent === undefined) return { rows, next };
     const { tree } = context.replica.znodes ?? {};
-    // See `ZnodeTree` for the form of its keys.
-    const first = `${parent.path === '/' ? '' : parent.path}\u0001`;
+    const first = childrenSpan(stemOf(parent.path)).from;
     tree?.ascend(from || first, (node) => {
       if (!node.key.startsWith(first)) return false;
       const key = bytesOf(node.path);
@@ -64,19 +63,18 @@ export const znodeSpace: Browsable = {
 
   value: (context, key) => {
     const node = find(context, key);
-    return node === undefined ? null : (node.data ?? noData);
+    return node === undefined ? null : dataOf(context, node);
   },
 
   pair: (context, key) => {
     const node = find(context, key);
     if (node === undefined) return null;
-    return { key, value: charsOf(node.data ?? noData), revision: node.mzxid };
+    return { key, value: charsOf(dataOf(context, node)), revision: node.mzxid };
   },
 
   placesOf: (prefix) => {
     const top = prefix.slice(0, -1);
-    // The digit 0 is the character after the slash.
-    return { from: `${pathOf(top)}\u0001`, end: `${pathOf(top)}0`, top };
+    return { from: childrenSpan(top).from, end: deeperSpan(top).end as string, top };
   },
 
   walk: (context, from, take) => {
@@ -98,7 +96,7 @@ export const znodeSpace: Browsable = {
       const isListed = context.isSignedIn || mayList(parentOf(node.path));
       // The others are passed too, without anything to find, so that the search can pause.
       if (!isListed || !mayRead(context, node)) return take(node.key, '', noData, 0);
-      return take(node.key, bytesOf(node.path), node.data ?? noData, node.mzxid);
+      return take(node.key, bytesOf(node.path), dataOf(context, node), node.mzxid);
     });
   },
 };
@@ -109,6 +107,10 @@ function find(context: Context, key: string): Znode | undefined {
   if (node === undefined || mayRead(context, node)) return node;
   const message = 'the ACL of this znode hides it: only a signed-in operator can see it';
   throw new QuorateError('PERMISSION_DENIED', message);
+}
+
+function dataOf({ replica }: Context, node: Znode): Uint8Array {
+  return replica.znodes?.tree.dataOf(node) ?? noData;
 }
 
 function mayRead({ isSignedIn }: Context, { acl }: Znode): boolean {

@@ -21,15 +21,16 @@ import {
   zkError,
 } from '../../machine/commands/znode-commands.js';
 import { withIdentities } from '../../machine/znodes/acl.js';
+import type { Znode } from '../../machine/znodes/znode.js';
 import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
-import type { Znode } from '../../machine/znodes/znode-tree.js';
 import { isPassword, passwordBytes, type ZnodeBook } from '../../machine/znodes/znodes.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { Gate } from '../base/gate.js';
 import { ZooKeeperAccess } from './access.js';
 import { Authentication } from './authentication.js';
-import { JuteReader, JuteWriter, WriterFull } from './jute.js';
-import { answerRead, type Reader } from './reads.js';
+import { JuteReader, type JuteWriter, WriterFull } from './jute.js';
+import { type LongLists, Output } from './output.js';
+import { answerRead, isHeavy, isLongList, type Reader } from './reads.js';
 import { type Renewals, type Renewed, renewed } from './renewals.js';
 import { beginReply, writeConnected, writeWritten } from './replies.js';
 import {
@@ -66,13 +67,6 @@ const deleteBytes = 19;
 /** No more requests are read while this many are open, or this many bytes of them. */
 const openMax = 2048;
 const openBytesMax = 2 * 1024 * 1024;
-
-/** No more requests are read while this many bytes wait for the client. */
-const unsentBytesPause = 256 * 1024;
-
-/** Events cannot wait, and neither can reads between two writes. If this many bytes of them wait
- * for the client, the connection ends. It also limits a single reply. */
-const unsentBytesMax = 64 * 1024 * 1024;
 
 /** One connection, or all that have events, may block the event loop this long, milliseconds. */
 export const sliceMillis = 4;
@@ -112,6 +106,7 @@ export interface ConnectionHost {
   readonly gate: Gate;
   readonly book: ZnodeBook;
   readonly watches: Watches;
+  readonly lists: LongLists;
   readonly batches: WriteBatches;
   readonly renewals: Renewals;
   readonly traffic: Traffic;
@@ -157,7 +152,8 @@ export class Connection implements Reader, Renewed {
   readonly access: ZooKeeperAccess;
   /** See `ZnodeWrite`. */
   readonly attachment: number;
-  readonly out = new JuteWriter(unsentBytesMax);
+  readonly output: Output;
+  readonly out: JuteWriter;
   readonly watched = new Set<string>();
   readonly traffic = new Traffic();
   /** When it was accepted, milliseconds since 1970. */
@@ -178,8 +174,8 @@ export class Connection implements Reader, Renewed {
   #openBytes = 0;
   #openWrites = 0;
   #sequence = 0;
-  /** The size of the last write to the socket, if it must drain first; else 0. */
-  #drainingBytes = 0;
+  /** The last open request is a read that can take long. */
+  #isLastHeavy = false;
   #isPaused = false;
   /** A password is being checked. Later requests must wait for their user. */
   #isLoggingIn = false;
@@ -194,6 +190,8 @@ export class Connection implements Reader, Renewed {
   ) {
     this.host = host;
     this.#socket = socket;
+    this.output = new Output(socket, host.lists);
+    this.out = this.output.writer;
     this.client = client;
     this.attachment = attachment;
     this.identities = client.identities;
@@ -203,7 +201,7 @@ export class Connection implements Reader, Renewed {
     this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
     socket.on('close', () => this.close('the client has left'));
     socket.on('drain', () => {
-      this.#drainingBytes = 0;
+      this.output.drained();
       this.work();
     });
   }
@@ -342,10 +340,9 @@ export class Connection implements Reader, Renewed {
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
     if (this.#isLoggingIn || this.#isDelayed) return false;
     if (this.#open.length >= openMax || this.#openBytes >= openBytesMax) return false;
-    // Each of these reads can take long. Many between two writes would block the machine.
-    const last = this.#open.last()?.request.kind;
-    if (last === 'ephemerals' || last === 'multiRead') return false;
-    return this.out.length < unsentBytesPause && !this.host.batches.isBusy;
+    // Many such reads between two writes would block the machine.
+    if (this.#isLastHeavy && this.#open.length > 0) return false;
+    return !this.output.isBusy && !this.host.batches.isBusy;
   }
 
   #begin(connect: Connect, now: number): void {
@@ -418,11 +415,12 @@ export class Connection implements Reader, Renewed {
       request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
     const open = { xid, code, request, bytes, cameAt, meter, begun: meter.begin(), audited };
     this.#delay(this.access.delay());
-    if (request.kind !== 'write' && this.#open.length === 0) {
+    this.#isLastHeavy = request.kind !== 'write' && isHeavy(this.host.book.tree, request);
+    if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request)) {
       this.#answer(open, request);
       // In read-only mode, a proof is no write.
       if (read.kind === 'auth' && !isLast) this.#logIn(read, () => undefined);
-      return request.kind === 'node';
+      return request.kind === 'node' && !this.#isLastHeavy;
     }
     this.#open.push(open);
     this.#openBytes += bytes;
@@ -479,7 +477,7 @@ export class Connection implements Reader, Renewed {
     const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
     const request = caller === undefined ? asked : { ...asked, caller };
     // Sessions with many ephemeral nodes must not end in one command.
-    const deleted = request.op === 'close' ? book.tree.ephemeralLoadOf(session) : 0;
+    const deleted = request.op === 'close' ? book.tree.ephemerals.loadOf(session) : 0;
     const write = { session, attachment, sequence: this.#sequence, request };
     batches.add(write, bytes + deleted * deleteBytes);
   }
@@ -487,12 +485,20 @@ export class Connection implements Reader, Renewed {
   /** Answers the reads before the first open write. If there is one, they cannot wait for a slow
    * client: they must not see that write. */
   #answerOpenReads(): void {
-    while (this.#openWrites > 0 || this.out.length < unsentBytesPause) {
+    while (this.#openWrites > 0 || !this.output.isBusy) {
       const request = this.#open.at(0)?.request;
       if (request === undefined || request.kind === 'write') return;
+      if (this.#openWrites === 0 && !this.#mayAnswer(request)) return;
       this.#answer(this.#shift(), request);
     }
   }
+
+  /** False: the read must wait until another long list has ended. */
+  #mayAnswer(read: Read): boolean {
+    return !isLongList(this.host.book.tree, read) || this.host.lists.mayBegin(this.#wake);
+  }
+
+  readonly #wake = (): void => this.host.schedule(this);
 
   #answer(open: Open, read: Read): void {
     open.meter.end(open.begun, errorName(answerRead(this, open.xid, read)));
@@ -533,12 +539,10 @@ export class Connection implements Reader, Renewed {
   }
 
   #flush(): void {
-    if (this.#drainingBytes > 0 || this.#phase === 'closed') return;
-    const { length } = this.out;
-    if (length > 0 && !this.#socket.write(this.out.take())) this.#drainingBytes = length;
-    if (this.#phase === 'ending' && this.#open.length === 0) {
-      if (this.#end('it has its last reply')) closeSoon(this.#socket, this.host.deps.clock);
-    } else if (length >= unsentBytesPause) this.host.schedule(this);
+    if (this.#phase === 'closed') return;
+    if (this.output.flush()) this.host.schedule(this);
+    if (this.#phase !== 'ending' || this.#open.length > 0 || !this.output.isEmpty) return;
+    if (this.#end('it has its last reply')) closeSoon(this.#socket, this.host.deps.clock);
   }
 
   #later(): void {
@@ -547,7 +551,7 @@ export class Connection implements Reader, Renewed {
   }
 
   #account(): void {
-    const buffers = this.#in.heldBytes + this.out.heldBytes + this.#drainingBytes;
+    const buffers = this.#in.heldBytes + this.output.heldBytes;
     const bytes = this.#phase === 'closed' ? 0 : buffers + this.#openBytes + this.watchBytes;
     const step = bytes - this.heldBytes;
     this.heldBytes = bytes;
@@ -571,6 +575,7 @@ export class Connection implements Reader, Renewed {
     // These writes may still be applied.
     for (let at = 0; at < this.#open.length; at++) this.#open.at(at)?.audited?.('unknown');
     watches.removeAll(this);
+    this.output.close();
     this.host.closed(this);
     this.#account();
     return true;

@@ -11,16 +11,17 @@ import type { RequestMeter } from '../../base/meters.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type { ZkError, ZnodeWrite } from '../../machine/commands/znode-commands.js';
 import { softQuotaExceeded } from '../../machine/znodes/quotas.js';
+import type { Znode } from '../../machine/znodes/znode.js';
 import { eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
-import type { Znode } from '../../machine/znodes/znode-tree.js';
 import type { ZnodeBook, ZnodeListener } from '../../machine/znodes/znodes.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Gate } from '../base/gate.js';
 import type { ServerSession } from '../base/server-session.js';
 import { Connection, type ConnectionHost, sliceMillis, type Traffic } from './connection.js';
 import { configText } from './members.js';
+import { LongLists } from './output.js';
 import { Renewals } from './renewals.js';
 import { Watches } from './watches.js';
 import { WriteBatches } from './write-batches.js';
@@ -62,6 +63,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly meterOf: (operation: string) => RequestMeter;
   readonly book: ZnodeBook;
   readonly watches = new Watches();
+  readonly lists = new LongLists();
   readonly batches: WriteBatches;
   readonly renewals: Renewals;
   /** By attachment. */
@@ -146,7 +148,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   changed(event: ZnodeEvent): void {
     this.watches.trigger(event);
     if (event.type !== eventType.created && event.type !== eventType.dataChanged) return;
-    const path = softQuotaExceeded(this.book.tree, event.node.place);
+    const path = softQuotaExceeded(this.book.tree, event.node.path);
     if (path !== null) this.#warn({ path }, 'znodes exceed their soft quota');
   }
 

@@ -16,6 +16,9 @@ import type { ZooKeeperClient } from './zookeeper-ports.js';
 /** The version of ZooKeeper whose behaviour we follow. Clients choose features by it. */
 const zooKeeperVersion = '3.8.4';
 
+/** `dump` lists no further ephemeral node after this many characters: about 20,000 nodes. */
+const dumpCharsMax = 1024 * 1024;
+
 const notServing = 'This ZooKeeper instance is not currently serving requests';
 
 /** The names that ZooKeeper gives to requests in `cons`. It has none for the others. */
@@ -112,16 +115,10 @@ const localReports: typeof reports = {
     return `${[...byPath].map(([path, ids]) => `${path}\n${ids}`).join('')}\n`;
   },
   dump: (server) => {
-    const { book } = server.connections;
-    const owners = [...book.sessions.keys()].flatMap((id) => {
-      const paths = book.tree.ephemeralsOf(id);
-      return paths.length === 0 ? [] : [`${idOf(id)}:\n${indented(paths)}`];
-    });
-    const head = `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
     const origin = ({ client, session }: Connection): string =>
       `\tip: /${client.remoteAddress} sessionId: ${idOf(session)}\n`;
     const clients = `${listOf(server, origin)}\tip: /${server.asker} sessionId: ${idOf(0)}\n`;
-    return `${head}${owners.join('')}Connections dump:\n${clients}`;
+    return `ephemeral nodes dump:\n${ephemeralsOf(server)}Connections dump:\n${clients}`;
   },
 };
 
@@ -215,7 +212,7 @@ function summary(server: Monitored): string {
     Outstanding: now.outstanding_requests,
     Zxid: idOf(zxid),
     Mode: now.server_state,
-    'Node count': tree.size,
+    'Node count': tree.totals.count,
   };
   return linesOf(lines, (name, value) => `${name}: ${value}`);
 }
@@ -236,10 +233,10 @@ function figures(server: Monitored): Figures {
   return {
     version: versionOf(server),
     ...counts(server),
-    znode_count: book.tree.size,
+    znode_count: book.tree.totals.count,
     watch_count: watches.size,
-    ephemerals_count: book.tree.ephemeralCount,
-    approximate_data_size: book.tree.dataBytes,
+    ephemerals_count: book.tree.totals.ephemerals,
+    approximate_data_size: book.tree.totals.pathBytes + book.tree.totals.dataBytes,
     global_sessions: book.sessions.size,
     ...deps.describe('mntr'),
     ...(modeOf(server.status) === 'leader' && ofLeader),
@@ -250,7 +247,12 @@ function serverStats(server: Monitored): object {
   const { zxid, tree } = server.connections.book;
   const { num_alive_connections: num_alive_client_connections, ...rest } = counts(server);
   const server_stats = { ...rest, num_alive_client_connections, last_processed_zxid: zxid };
-  return { version: versionOf(server), read_only: false, server_stats, node_count: tree.size };
+  return {
+    version: versionOf(server),
+    read_only: false,
+    server_stats,
+    node_count: tree.totals.count,
+  };
 }
 
 function settings({ connections: { settings: own, deps }, status }: Monitored): Figures {
@@ -284,6 +286,23 @@ function clientsOf(server: Monitored): object {
     ...latencyOf(connection.traffic),
   }));
   return { connections, secure_connections: [] };
+}
+
+/** The ephemeral nodes by session, as many as `dumpCharsMax` allows. */
+function ephemeralsOf({ connections: { book } }: Monitored): string {
+  const { ephemerals, totals } = book.tree;
+  const owners = [...book.sessions.keys()].filter((id) => ephemerals.loadOf(id) > 0);
+  let text = `Sessions with Ephemerals (${owners.length}):\n`;
+  let left = totals.ephemerals;
+  for (const id of owners) {
+    text += `${idOf(id)}:\n`;
+    for (const path of ephemerals.pathsOf(id)) {
+      if (text.length >= dumpCharsMax) return `${text}and ${left} more ephemeral nodes\n`;
+      text += `\t${path}\n`;
+      left -= 1;
+    }
+  }
+  return text;
 }
 
 function askerLine({ asker }: Monitored): string {

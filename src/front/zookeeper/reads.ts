@@ -10,11 +10,21 @@ import { unreachable } from '../../base/assert.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { type ZkError, zkError } from '../../machine/commands/znode-commands.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
-import { type EventType, eventType } from '../../machine/znodes/znode-ops.js';
-import type { Znode } from '../../machine/znodes/znode-tree.js';
-import type { ZnodeBook } from '../../machine/znodes/znodes.js';
+import type { Znode } from '../../machine/znodes/znode.js';
+import { type EventType, ephemeralLoadMax, eventType } from '../../machine/znodes/znode-ops.js';
+import type { ReadableTree, ZnodeBook } from '../../machine/znodes/znodes.js';
+import { WireError } from '../../wire/bytes/wire-error.js';
 import type { JuteWriter } from './jute.js';
-import { beginPart, beginReply, endParts, writeFailedPart, writeStat } from './replies.js';
+import type { Output } from './output.js';
+import {
+  beginLongReply,
+  beginPart,
+  beginReply,
+  endParts,
+  statBytes,
+  writeFailedPart,
+  writeStat,
+} from './replies.js';
 import { type NodeRead, opCode, type Read, type SetWatches } from './requests.js';
 import { eventFrame, type Watcher, type Watches, watchKind } from './watches.js';
 
@@ -22,11 +32,41 @@ import { eventFrame, type Watcher, type Watches, watchKind } from './watches.js'
  * replies of 1 MB by default. */
 const multiReadBytesMax = 4 * 1024 * 1024;
 
+/** Nor does it once it has listed this many children. */
+const multiReadChildrenMax = 50_000;
+
+/** One request loads no further node after ACLs of this many bytes. */
+const aclBytesMax = 32 * 1024 * 1024;
+
+/** A list of more children is heavy (`isHeavy`). */
+const lightChildrenMax = 100;
+
+/** The length of a frame is a signed number of 32 bits. This leaves space for the header. */
+const listBytesMax = 2 ** 31 - 1024;
+
 /** The connection that reads. */
 export interface Reader extends Watcher {
   readonly session: LeaseId;
   readonly out: JuteWriter;
+  readonly output: Pick<Output, 'addList'>;
   readonly host: { readonly book: ZnodeBook; readonly watches: Watches };
+}
+
+/** Whether a read may take much longer than that of one node. */
+export function isHeavy(tree: ReadableTree, read: Read): boolean {
+  if (read.kind !== 'node') return read.kind === 'ephemerals' || read.kind === 'multiRead';
+  if (read.code === opCode.getAllChildrenNumber) return true;
+  return listsChildren(read) && (tree.find(read.path || '/')?.children ?? 0) > lightChildrenMax;
+}
+
+/** Whether the answer to a read would now be sent in slices (output.ts). */
+export function isLongList(tree: ReadableTree, read: Read): boolean {
+  const node = read.kind === 'node' && listsChildren(read) && tree.find(read.path || '/');
+  return node ? tree.childrenOf(node) === null : false;
+}
+
+function listsChildren({ code }: NodeRead): boolean {
+  return code === opCode.getChildren || code === opCode.getChildren2;
 }
 
 /** Writes the frame that answers a request, after the events that the request causes.
@@ -39,6 +79,7 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
     case 'node': {
       const node = find(reader, read);
       if (typeof node === 'number') error = node;
+      else if (isLongList(tree, read)) return writeLongList(reader, xid, read.code, node);
       beginReply(out, xid, zxid, error);
       if (typeof node !== 'number') writeNode(reader, read.code, node);
       break;
@@ -60,8 +101,11 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
     case 'ephemerals': {
       const prefix = ['', '/'].includes(read.prefix.trim()) ? '' : read.prefix;
       const isWanted = (path: string) => path.startsWith(prefix) && reader.access.mayRead(path);
+      // Only an imported session can have more.
+      if (tree.ephemerals.loadOf(reader.session) > ephemeralLoadMax) error = zkError.quotaExceeded;
       beginReply(out, xid, zxid, error);
-      out.strings(tree.ephemeralsOf(reader.session).filter(isWanted));
+      if (error !== zkError.none) break;
+      out.strings([...tree.ephemerals.pathsOf(reader.session)].filter(isWanted));
       break;
     }
     case 'whoAmI':
@@ -106,24 +150,52 @@ function mayWatch({ watched, access }: Reader, path: string): boolean {
   return watched.has(path) || access.mayWatch(watched);
 }
 
+/** The node must have no long list of children, if they are asked for. */
 function writeNode(reader: Reader, code: number, node: Znode): void {
-  const { out, host } = reader;
-  if (code === opCode.getAllChildrenNumber) return out.int(host.book.tree.countDescendants(node));
-  if (code === opCode.getData) out.buffer(node.data);
+  const { out } = reader;
+  const { tree } = reader.host.book;
+  if (code === opCode.getAllChildrenNumber) return out.int(tree.totalsBelow(node).count);
+  if (code === opCode.getData) out.buffer(tree.dataOf(node));
   else if (code === opCode.getAcl) writeAcl(reader, node);
-  else if (code !== opCode.exists) out.strings(host.book.tree.childrenOf(node));
+  else if (code !== opCode.exists) out.strings(tree.childrenOf(node) as readonly string[]);
   if (code !== opCode.getChildren) writeStat(out, node);
+}
+
+/** Writes a whole reply. @returns the error in it */
+function writeLongList(reader: Reader, xid: number, code: number, node: Znode): ZkError {
+  const { out, output } = reader;
+  const { zxid, tree } = reader.host.book;
+  const hasStat = code === opCode.getChildren2;
+  // The list and each name begin with their lengths.
+  const bytes = 4 * (1 + node.children) + tree.nameBytesBelow(node) + (hasStat ? statBytes : 0);
+  if (bytes > listBytesMax) {
+    beginReply(out, xid, zxid, zkError.quotaExceeded);
+    out.endFrame();
+    return zkError.quotaExceeded;
+  }
+  beginLongReply(out, xid, zxid, bytes);
+  out.int(node.children);
+  output.addList(() => tree.listChildren(node));
+  if (hasStat) writeStat(out, node);
+  return zkError.none;
 }
 
 function writeParts(reader: Reader, parts: readonly NodeRead[]): void {
   const { out } = reader;
+  const { tree } = reader.host.book;
   const end = out.length + multiReadBytesMax;
+  let [children, aclBytes] = [0, 0];
   for (const part of parts) {
-    const node = out.length < end ? find(reader, part) : zkError.quotaExceeded;
-    if (typeof node === 'number') writeFailedPart(out, node);
+    const isFull = out.length >= end || children >= multiReadChildrenMax || aclBytes >= aclBytesMax;
+    const node = isFull ? undefined : tree.find(part.path || '/');
+    aclBytes += node?.acl.bytes.length ?? 0;
+    if (listsChildren(part)) children += node?.children ?? 0;
+    const found = isFull ? zkError.quotaExceeded : find(reader, part);
+    if (typeof found === 'number') writeFailedPart(out, found);
+    else if (isLongList(tree, part)) writeFailedPart(out, zkError.quotaExceeded);
     else {
       beginPart(out, part.code);
-      writeNode(reader, part.code, node);
+      writeNode(reader, part.code, found);
     }
   }
   endParts(out);
@@ -156,9 +228,12 @@ function userOf(digest: string): string {
 function setWatches(reader: Reader, request: SetWatches): void {
   const { book, watches } = reader.host;
   const { created, deleted, dataChanged, childrenChanged } = eventType;
+  let aclBytes = 0;
   const restore = (paths: readonly string[], kind: number, missed: Missed): void => {
     for (const path of paths) {
       const node = book.tree.find(path);
+      aclBytes += node?.acl.bytes.length ?? 0;
+      if (aclBytes > aclBytesMax) throw new WireError('watches on too many nodes with long ACLs');
       const type = reader.access.mayRead(path) ? missed(node) : null;
       if (type === null) watches.add(reader, path, kind);
       else if (node === undefined || allows(node.acl.entries, permission.read, reader.identities)) {

@@ -5,7 +5,7 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import { type ZkError, zkError } from '../../machine/commands/znode-commands.js';
-import type { Znode } from '../../machine/znodes/znode-tree.js';
+import { cversionOf, type Znode } from '../../machine/znodes/znode.js';
 import type { JuteWriter } from './jute.js';
 import { opCode, type Write } from './requests.js';
 
@@ -37,6 +37,18 @@ export function beginReply(out: JuteWriter, xid: number, zxid: number, error: Zk
   out.int(error);
 }
 
+/** Begins a reply without an error, whose record of `bytes` will not all pass through `out`. */
+export function beginLongReply(out: JuteWriter, xid: number, zxid: number, bytes: number): void {
+  const headerBytes = 16;
+  out.int(headerBytes + bytes);
+  out.int(xid);
+  out.long(zxid);
+  out.int(zkError.none);
+}
+
+/** The length of a `Stat`, bytes. */
+export const statBytes = 68;
+
 /** Writes the `Stat` of a node. */
 export function writeStat(out: JuteWriter, node: Znode): void {
   out.long(node.czxid);
@@ -44,7 +56,7 @@ export function writeStat(out: JuteWriter, node: Znode): void {
   out.long(node.ctime);
   out.long(node.mtime);
   out.int(node.version);
-  out.int(node.cversion);
+  out.int(cversionOf(node));
   out.int(node.aversion);
   out.long(node.owner);
   out.int(node.dataBytes);

@@ -9,7 +9,7 @@
 import type { Identity } from '../../machine/commands/znode-commands.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
 import { type EventType, eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
-import { pathCharsMax } from '../../machine/znodes/znode-path.js';
+import { parentOf, pathCharsMax } from '../../machine/znodes/znode-path.js';
 import type { ZooKeeperAccess } from './access.js';
 import { JuteWriter } from './jute.js';
 
@@ -61,7 +61,9 @@ export class Watches {
   /** The kinds of watches that each connection has on a path. */
   readonly #byPath = new Map<string, Map<Watcher, number>>();
   #size = 0;
-  #recursive = 0;
+  /** The number of recursive watches by the length of their paths. Only ancestors of such a length
+   * are looked up: to look up all would take a time that is quadratic in the depth. */
+  readonly #recursive = new Map<number, number>();
 
   /** The number of watches. Those of one connection on one path count as one. */
   get size(): number {
@@ -92,10 +94,9 @@ export class Watches {
   }
 
   /** Sends the event of a change to all who watch it. */
-  trigger({ type, node: { place, acl } }: ZnodeEvent): void {
+  trigger({ type, node: { path, acl } }: ZnodeEvent): void {
     if (this.#size === 0) return;
-    const { path } = place;
-    const looksUp = this.#recursive > 0 && type !== eventType.childrenChanged;
+    const looksUp = this.#recursive.size > 0 && type !== eventType.childrenChanged;
     const own = this.#byPath.get(path);
     if (own === undefined && !looksUp) return;
     const found = new Set<Watcher>();
@@ -107,8 +108,10 @@ export class Watches {
       if (!watcher.access.mayRead(path)) continue;
       this.#set(watcher, path, kinds & ~(wanted & (data | children)));
     }
-    for (let above = place.parent; looksUp && above !== null; above = above.parent) {
-      for (const [watcher, kinds] of this.#byPath.get(above.path) ?? []) {
+    for (let above = path; looksUp && above !== '/'; ) {
+      above = parentOf(above);
+      if (!this.#recursive.has(above.length)) continue;
+      for (const [watcher, kinds] of this.#byPath.get(above) ?? []) {
         if ((kinds & recursive) !== 0) found.add(watcher);
       }
     }
@@ -124,7 +127,10 @@ export class Watches {
     const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
     const before = watchers.get(watcher) ?? 0;
     if (kinds === before) return;
-    this.#recursive += Math.sign(kinds & recursive) - Math.sign(before & recursive);
+    const added = Math.sign(kinds & recursive) - Math.sign(before & recursive);
+    const ofLength = (this.#recursive.get(path.length) ?? 0) + added;
+    if (ofLength === 0) this.#recursive.delete(path.length);
+    else this.#recursive.set(path.length, ofLength);
     const step = Math.sign(kinds) - Math.sign(before);
     this.#size += step;
     watcher.watchBytes += step * (watchCost + 2 * path.length);

@@ -21,10 +21,10 @@ import {
   type User,
 } from '../commands/auth-commands.js';
 import { toConsume } from '../commands/built-commands.js';
-import { byteText } from '../commands/byte-text.js';
+import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Groups } from '../groups/groups.js';
-import { SpanSet, spanOf } from '../keys/key-span.js';
+import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { LeaseBook } from '../leases/leases.js';
 import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
@@ -121,6 +121,15 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     const rights = this.#rightsOf(user);
     const missing = withEachLeaseOnce(need).find((one) => !this.#allows(rights, one));
     return missing === undefined ? null : notPermitted(missing);
+  }
+
+  /** The span of znodes around a path in UTF-8 that a user may write; null: the user may not write
+   * this one. */
+  writableZnodes(name: string, path: ByteText): KeySpan | null {
+    const user = this.#state.users.get(name);
+    if (user === undefined) return null;
+    if (user.roles.includes(root)) return { from: '', end: null };
+    return this.#rightsOf(user).spans('write', 'znodes').spanWith(path);
   }
 
   #allows(rights: Rights, wanted: Access): boolean {

@@ -15,7 +15,7 @@ import { leavesOf, type WriteOp } from '../commands/key-commands.js';
 import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import type { Streams } from '../streams/streams.js';
-import type { Znode } from '../znodes/znode-tree.js';
+import { totalsOf, type Znode } from '../znodes/znode.js';
 import type { Znodes } from '../znodes/znodes.js';
 import { type Sized, SpanTotals } from './span-totals.js';
 
@@ -145,7 +145,7 @@ function streamsOf({ streams }: Parts): Sized {
 }
 
 function znodesOf({ znodes }: Parts): Sized {
-  const sizeOf = (node?: Znode): number => (node ? node.path.length + node.dataBytes : 0);
+  const sizeOf = (node?: Znode): number => (node ? totalsOf(node).bytes : 0);
   return {
     textOf,
     sizeOf: (path) => sizeOf(znodes.tree.find(path)),

@@ -4,6 +4,8 @@
  * are not readable text: UTF-8 is not decoded here.
  */
 
+import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
+
 /** Bytes as a string, one character each. */
 export type ByteText = string;
 
@@ -35,4 +37,16 @@ export function textBytes(text: ByteText): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
   return bytes;
+}
+
+const ascii = /^[\0-\x7f]*$/;
+
+/** The UTF-8 bytes of a readable text, as such a string. */
+export function utf8Text(text: string): ByteText {
+  return ascii.test(text) ? text : byteText(utf8Bytes(text));
+}
+
+/** The readable text for a result of `utf8Text`. */
+export function fromUtf8Text(text: ByteText): string {
+  return ascii.test(text) ? text : (decodeUtf8(textBytes(text)) as string);
 }

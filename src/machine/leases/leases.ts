@@ -71,7 +71,7 @@ interface LeaseParts {
   readonly groups: { release(lease: LeaseId): void };
   /** ZooKeeper's sessions are leases. */
   readonly znodes: {
-    readonly tree: { ephemeralLoadOf(lease: LeaseId): number };
+    ephemeralLoadOf(lease: LeaseId): number;
     release(lease: LeaseId): void;
   };
   /** The other parts that count in uptime. */
@@ -368,7 +368,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     for (const { id } of this.#table.expire(leaseMillis)) {
       // Only the first one was prepared. The next entry begins with this one.
       if (ended > 0 && this.#isLarge(id)) break;
-      keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
+      keys += this.#parts.znodes.ephemeralLoadOf(id);
       keys += this.revoke(id) as number;
       ended += 1;
       if (keys >= keysAtOnceMax) break;

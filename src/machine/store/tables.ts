@@ -19,6 +19,18 @@ export const table = {
   leaseKeys: 'l',
   /** Long values of keys. */
   values: 'v',
+  /** The nodes of ZooKeeper's tree. */
+  znodes: 'z',
+  /** Their long data. */
+  znodeData: 'd',
+  /** Their long ACLs. */
+  znodeAcls: 'a',
+  /** Ranges of neighbouring znodes, with their numbers and sizes. */
+  znodeRanges: 'n',
+  /** The ephemeral znodes of each session. */
+  ephemerals: 'e',
+  /** When containers and znodes with a time to live are deleted. */
+  znodeDeadlines: 't',
 } as const;
 
 /** The rows of these tables depend on how far a server has removed old versions of keys. So they

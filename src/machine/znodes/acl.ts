@@ -9,9 +9,11 @@ import type { AclEntry, Identity } from '../commands/znode-commands.js';
 /** The bits of `AclEntry.permissions`. */
 export const permission = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const;
 
-/** Most entries of an ACL, and the longest id in one. Every read may have to check them all. */
+/** Most entries of an ACL, the longest id in one, and most characters of all. Every read may have
+ * to load and check them all. */
 const entriesMax = 1000;
 const idCharsMax = 1024;
+const aclCharsMax = 64 * 1024;
 
 /** Most identities of a connection, and most characters of all together. */
 const identitiesMax = 32;
@@ -23,6 +25,9 @@ export const authCharsMax = 2_000_000;
 
 /** The schemes that identify a user. An entry of the scheme `auth` stands for these identities. */
 const userSchemes: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
+
+/** One request reads and writes no further ACL after this many bytes of long ones. */
+export const aclBytesPerRequestMax = 8 * 1024 * 1024;
 
 /** The last check of each long ACL. One `multi` may repeat a check 50,000 times. */
 const lastChecks = new WeakMap<object, { identities: readonly Identity[]; granted: number }>();
@@ -79,11 +84,11 @@ export function storedAcl(
     } else if (isValid(entry)) stored.push(entry);
     else return null;
   }
-  return stored.length > entriesMax ? null : stored;
+  return stored.length > entriesMax || charsOf(stored) > aclCharsMax ? null : stored;
 }
 
 /** A text that is equal only for equal entries. */
-export function keyOf({ permissions, scheme, id }: AclEntry): string {
+function keyOf({ permissions, scheme, id }: AclEntry): string {
   return `${permissions} ${scheme.length} ${id.length} ${scheme}${id}`;
 }
 

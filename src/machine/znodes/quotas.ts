@@ -5,13 +5,21 @@
  */
 
 import { byteText, textBytes } from '../commands/byte-text.js';
-import { limitsName, type Place, quotaPath, quotaTopOf, statsName } from './znode-path.js';
-import type { Znode, ZnodeTree } from './znode-tree.js';
+import type { Znode } from './znode.js';
+import { limitsName, quotaDepthMax, quotaPath, quotaTopOf, statsName } from './znode-path.js';
+import type { ZnodeTree } from './znode-tree.js';
 
 /** What is needed to find a quota. */
-type QuotaTree = Pick<ZnodeTree, 'find' | 'quotaTopAt'>;
+type QuotaTree = Pick<ZnodeTree, 'find'>;
 
-/** Only this much of a node is read, bytes. zkCli writes less than 150. */
+/** A new quota scans about this many rows at most: the rest of its subtree is in totals. */
+const measuredMax = 1000;
+
+/** One command sets no further quota after it has scanned this many rows. */
+export const measuredPerCommandMax = 100 * measuredMax;
+
+/** Only this much of a node is read, bytes, and nothing of one whose data is not loaded with it.
+ * zkCli writes less than 150. */
 const textBytesMax = 256;
 
 /** A change of usage: nodes, and bytes of data. */
@@ -22,8 +30,8 @@ export interface Growth {
 
 /** Whether the usage would be above a hard limit after this change of a node. As in ZooKeeper, a
  * smaller value is refused too if the usage stays above the limit. */
-export function exceedsQuota(tree: ZnodeTree, place: Place, growth: Growth): boolean {
-  const quota = quotaOf(tree, place);
+export function exceedsQuota(tree: ZnodeTree, path: string, growth: Growth): boolean {
+  const quota = quotaOf(tree, path);
   if (quota === null) return false;
   const exceeds = (usage: keyof Growth, limitName: string): boolean => {
     const limit = numberIn(quota.limits, limitName);
@@ -35,8 +43,8 @@ export function exceedsQuota(tree: ZnodeTree, place: Place, growth: Growth): boo
 }
 
 /** The path of the subtree around a node, if its usage is above a soft limit; else null. */
-export function softQuotaExceeded(tree: QuotaTree, place: Place): string | null {
-  const quota = quotaOf(tree, place);
+export function softQuotaExceeded(tree: QuotaTree, path: string): string | null {
+  const quota = quotaOf(tree, path);
   if (quota === null) return null;
   const exceeds = (usage: keyof Growth): boolean => {
     const limit = numberIn(quota.limits, usage);
@@ -46,53 +54,53 @@ export function softQuotaExceeded(tree: QuotaTree, place: Place): string | null 
 }
 
 /** Adds the change of a node to the usage of its quota, if it has one. */
-export function countUsage(tree: ZnodeTree, place: Place, { count, bytes }: Growth): void {
-  const stats = quotaOf(tree, place)?.stats;
+export function countUsage(tree: ZnodeTree, path: string, { count, bytes }: Growth): void {
+  const stats = quotaOf(tree, path)?.stats;
   if (stats === undefined) return;
   const before = { count: numberIn(stats, 'count'), bytes: numberIn(stats, 'bytes') };
   store(tree, stats, { count: before.count + count, bytes: before.bytes + bytes });
 }
 
-/** If a node with this path holds the usage of a quota: how many nodes `beginUsage` reads. */
-export function measuredNodes(tree: ZnodeTree, path: string): number {
-  const topPath = quotaTopOf(path, statsName);
-  const top = topPath === null ? undefined : tree.find(topPath);
-  return top === undefined ? 0 : tree.countDescendants(top);
+/** Whether a node with this path would set a quota that no write looks for. */
+export function isQuotaTooDeep(path: string): boolean {
+  return (quotaTopOf(path, limitsName)?.split('/').length ?? 0) > quotaDepthMax + 1;
 }
 
-/** If this new node is for the usage of a quota, measures the subtree and stores the result. */
-export function beginUsage(tree: ZnodeTree, stats: Znode): void {
+/** If this node is for the usage of a quota, measures the subtree and stores the result.
+ * @returns about how many rows that has scanned */
+export function measureUsage(tree: ZnodeTree, stats: Znode): number {
   const topPath = quotaTopOf(stats.path, statsName);
-  if (topPath === null) return;
+  if (topPath === null) return 0;
   const top = tree.find(topPath);
-  const usage = { count: 0, bytes: 0 };
-  const add = ({ dataBytes }: Znode): void => {
-    usage.count += 1;
-    usage.bytes += dataBytes;
-  };
-  if (top !== undefined) {
-    add(top);
-    tree.eachDescendant(top, add);
-  }
-  store(tree, stats, usage);
+  const below = top && tree.totalsBelow(top);
+  const count = below === undefined ? 0 : below.count + 1;
+  store(tree, stats, { count, bytes: (top?.dataBytes ?? 0) + (below?.dataBytes ?? 0) });
+  return Math.min(count, measuredMax);
 }
 
 /** The quota of the nearest node, from this one upwards, that has one. */
-function quotaOf(tree: QuotaTree, place: Place) {
-  const top = tree.quotaTopAt(place);
-  if (top === null) return null;
-  const limits = tree.find(quotaPath + top + limitsName) as Znode;
-  const stats = tree.find(quotaPath + top + statsName);
-  return stats === undefined ? null : { top, limits, stats };
+function quotaOf(tree: QuotaTree, path: string) {
+  let nearest: { readonly top: string; readonly limits: Znode } | null = null;
+  // The nodes below `quotaPath` repeat the paths that have quotas, so the search goes downwards.
+  let mirror = tree.find(quotaPath);
+  for (let depth = 0, end = 0; depth < quotaDepthMax && end !== -1 && mirror?.children; depth++) {
+    end = path.indexOf('/', end + 1);
+    const top = end === -1 ? path : path.slice(0, end);
+    mirror = tree.find(quotaPath + top);
+    const limits = mirror && tree.find(mirror.path + limitsName);
+    if (limits !== undefined) nearest = { top, limits };
+  }
+  const stats = nearest && tree.find(quotaPath + nearest.top + statsName);
+  return nearest && stats ? { ...nearest, stats } : null;
 }
 
 /** Reads a number from a text such as `count=5,bytes=-1=;byteHardLimit=9`; −1: there is none. */
-function numberIn({ data }: Znode, name: string): number {
-  const pairs = data === null ? [] : byteText(data.subarray(0, textBytesMax)).split(/[,;]/);
+function numberIn({ loadedData: data }: Znode, name: string): number {
+  const pairs = data ? byteText(data.subarray(0, textBytesMax)).split(/[,;]/) : [];
   const number = Number(pairs.find((pair) => pair.startsWith(`${name}=`))?.split('=')[1] || -1);
   return Number.isInteger(number) ? number : -1;
 }
 
 function store(tree: ZnodeTree, stats: Znode, { count, bytes }: Growth): void {
-  tree.setData(tree.own(stats), textBytes(`count=${count},bytes=${bytes}`));
+  tree.put(stats, stats, textBytes(`count=${count},bytes=${bytes}`));
 }

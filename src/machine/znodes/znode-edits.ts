@@ -13,11 +13,11 @@ import {
   zkError,
 } from '../commands/znode-commands.js';
 import { allows, permission } from './acl.js';
+import type { Znode } from './znode.js';
 import { applyOp, type WriteContext } from './znode-ops.js';
 import { fixedPaths, isValidPath, parentOf } from './znode-path.js';
-import type { Znode } from './znode-tree.js';
 
-/** Most ancestors that one edit creates. Each takes as much memory as its path. */
+/** Most ancestors that one edit creates. Each takes as much space as its path. */
 const newAncestorsMax = 8;
 
 /** Higher numbers in names are times or ids, not those of sequential nodes. */
@@ -73,8 +73,8 @@ function create(
   // The copy of a sequential node must not take a name that its parent will give out later.
   const next = Number(/\d{10}$/.exec(path.slice(-10))?.[0] ?? -1) + 1;
   if (typeof node !== 'number' && next > 0 && next <= sequenceMax) {
-    const counting = context.tree.own(context.tree.find(above) as Znode);
-    counting.creates = Math.max(counting.creates, next);
+    const counting = context.tree.find(above) as Znode;
+    context.tree.put(counting, { ...counting, creates: Math.max(counting.creates, next) });
   }
   return node;
 }

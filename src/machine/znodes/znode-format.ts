@@ -16,7 +16,6 @@ import {
   text,
   u32,
   u64,
-  u64OrNull,
   union,
   type Variants,
 } from '../../wire/bytes/format.js';
@@ -53,7 +52,8 @@ const many = <T>(of: Format<T>): Format<readonly T[]> => list(u32, of, commandBy
 const identities = many(record<Identity>({ scheme: name, id: name }));
 const caller = maybe(callerFormat);
 
-const acl = many<AclEntry>({
+/** An ACL. */
+export const aclFormat = many<AclEntry>({
   write: (writer, { permissions, scheme, id }) => {
     i32.write(writer, permissions);
     // Most entries are for everyone.
@@ -76,7 +76,7 @@ const create: Format<Omit<CreateZnode, 'op'>> = {
   write: (writer, op) => {
     name.write(writer, op.path);
     data.write(writer, op.data);
-    acl.write(writer, op.acl);
+    aclFormat.write(writer, op.acl);
     writer.u8(op.mode);
     writer.u64(op.ttlMillis);
   },
@@ -84,7 +84,7 @@ const create: Format<Omit<CreateZnode, 'op'>> = {
     op: 'create',
     path: name.read(reader),
     data: data.read(reader),
-    acl: acl.read(reader),
+    acl: aclFormat.read(reader),
     mode: reader.u8(),
     ttlMillis: reader.u64(),
   }),
@@ -111,7 +111,7 @@ const ops: Variants<ZnodeOp, 'op'> = {
   setData: { code: 2, body: setData },
   delete: { code: 3, body: record({ path: name, version: i32 }) },
   check: { code: 4, body: record({ path: name, version: i32 }) },
-  setAcl: { code: 5, body: record({ path: name, version: i32, acl }) },
+  setAcl: { code: 5, body: record({ path: name, version: i32, acl: aclFormat }) },
 };
 
 const request = union<ZnodeRequest, 'op'>(
@@ -170,7 +170,7 @@ const replies: Variants<ZnodeReply, 'kind'> = {
 };
 
 const rows: RowFormats<ZnodeRow> = {
-  znodeTree: { code: 70, body: record({ zxid: u64, configIndex: u64, nodes: u64 }) },
+  znodeTree: { code: 70, body: record({ zxid: u64, configIndex: u64, nodes: u64, sessions: u64 }) },
   znodeSession: {
     code: 71,
     body: record({
@@ -180,31 +180,9 @@ const rows: RowFormats<ZnodeRow> = {
       sequence: u64,
       identities,
       caller,
-      owner: caller,
+      owners: many(callerFormat),
     }),
   },
-  znodeAcl: { code: 72, body: record({ entries: acl }) },
-  znode: {
-    code: 73,
-    place: 'among',
-    body: record({
-      path: name,
-      data,
-      acl: u32,
-      czxid: u64,
-      mzxid: u64,
-      pzxid: u64,
-      ctime: u64,
-      mtime: u64,
-      version: i32,
-      aversion: i32,
-      creates: i32,
-      owner: leaseId,
-      isContainer: flag,
-      ttlMillis: u64,
-    }),
-  },
-  znodeDeadline: { code: 74, body: record({ id: name, ttlMillis: u64, endMillis: u64OrNull }) },
 };
 
 /** See the head of the file. */

@@ -21,10 +21,18 @@ import {
   type ZnodeOp,
   zkError,
 } from '../commands/znode-commands.js';
-import { allows, permission, storedAcl } from './acl.js';
-import { beginUsage, countUsage, exceedsQuota, measuredNodes } from './quotas.js';
-import { fixedPaths, isValidPath, parentOf, sequenceSuffix } from './znode-path.js';
-import { loadOf, Znode, type ZnodeTree } from './znode-tree.js';
+import { aclBytesPerRequestMax, allows, permission, storedAcl } from './acl.js';
+import { countUsage, exceedsQuota, isQuotaTooDeep, measureUsage } from './quotas.js';
+import { aclOf, inlineBytesMax, loadOf, newZnode, type Znode } from './znode.js';
+import {
+  fixedPaths,
+  isValidPath,
+  parentOf,
+  quotaTopOf,
+  sequenceSuffix,
+  statsName,
+} from './znode-path.js';
+import type { ZnodeTree } from './znode-tree.js';
 
 /** ZooKeeper's longest time to live, milliseconds. */
 export const ttlMillisMax = 2 ** 40 - 1;
@@ -44,6 +52,28 @@ export interface ZnodeEvent {
   readonly node: Znode;
 }
 
+/** Counts the long ACLs that one request reads and writes, each once. A short request can name many
+ * nodes, and so could make every server load gigabytes. */
+export class LongAcls {
+  #bytes = 0;
+  /** The length of the longest ACL that was counted for each path. */
+  #counted: Map<string, number> | null = null;
+
+  /** Whether the request must stop. */
+  get areTooMany(): boolean {
+    return this.#bytes > aclBytesPerRequestMax;
+  }
+
+  count({ path, acl: { bytes } }: Znode): void {
+    if (bytes.length <= inlineBytesMax) return;
+    this.#counted ??= new Map();
+    const growth = bytes.length - (this.#counted.get(path) ?? 0);
+    if (growth <= 0) return;
+    this.#counted.set(path, bytes.length);
+    this.#bytes += growth;
+  }
+}
+
 /** The write that operations belong to. */
 export interface WriteContext {
   readonly tree: ZnodeTree;
@@ -53,10 +83,11 @@ export interface WriteContext {
   readonly session: { readonly id: LeaseId; readonly identities: readonly Identity[] };
   /** Whether the user of the session has a permission; null: authentication is off. */
   readonly isPermitted: ((need: Need) => boolean) | null;
-  /** How many more nodes the whole command may scan for new quotas. */
+  /** How many more rows the whole command may scan for new quotas. */
   readonly scans: { left: number };
   /** See `storedAcl`. */
   readonly authChars: { left: number };
+  readonly longAcls: LongAcls;
   /** Operations add their events here. */
   readonly events: ZnodeEvent[];
 }
@@ -64,7 +95,14 @@ export interface WriteContext {
 /** Carries out an operation. @returns the node after it (a deleted one as it was), or the error. */
 export function applyOp(context: WriteContext, op: ZnodeOp): Znode | ZkError {
   if (context.isPermitted?.(needOf(op)) === false) return zkError.noAuth;
-  if (context.isFull && addsData(op)) return zkError.quotaExceeded;
+  const { isFull, longAcls } = context;
+  if ((isFull && addsData(op)) || longAcls.areTooMany) return zkError.quotaExceeded;
+  const result = resultOf(context, op);
+  if (typeof result !== 'number') longAcls.count(result);
+  return result;
+}
+
+function resultOf(context: WriteContext, op: ZnodeOp): Znode | ZkError {
   switch (op.op) {
     case 'create':
       return create(context, op);
@@ -92,11 +130,10 @@ function needOf(op: ZnodeOp): Need {
 /** Deletes a node without children, without any check. */
 export function remove(context: Pick<WriteContext, 'tree' | 'zxid' | 'events'>, node: Znode): void {
   const { tree, events } = context;
-  const parent = tree.own(tree.find(node.place.parent?.path ?? '/') as Znode);
-  parent.children -= 1;
-  parent.pzxid = context.zxid;
+  const found = tree.find(parentOf(node.path)) as Znode;
+  const parent = tree.put(found, { ...found, children: found.children - 1, pzxid: context.zxid });
   tree.remove(node);
-  countUsage(tree, node.place, { count: -1, bytes: -node.dataBytes });
+  countUsage(tree, node.path, { count: -1, bytes: -node.dataBytes });
   events.push({ type: eventType.deleted, node }, { type: eventType.childrenChanged, node: parent });
 }
 
@@ -106,35 +143,35 @@ function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
   const hasTtl = mode === createMode.ttl || mode === createMode.ttlSequential;
   const isKnown = mode <= createMode.ttlSequential && hasTtl === ttlMillis > 0;
   if (!isKnown || ttlMillis > ttlMillisMax || !hasParent(op.path)) return zkError.badArguments;
-  const acl = storedAcl(op.acl, session.identities, context.authChars);
-  if (acl === null) return zkError.invalidAcl;
+  const entries = storedAcl(op.acl, session.identities, context.authChars);
+  if (entries === null) return zkError.invalidAcl;
   const found = permittedParent(context, op.path, permission.create);
   if (typeof found === 'number') return found;
   const path = isSequential(mode) ? op.path + sequenceSuffix(found.creates) : op.path;
-  if (!isValidPath(path)) return zkError.badArguments;
+  if (!isValidPath(path) || isQuotaTooDeep(path)) return zkError.badArguments;
   if (tree.find(path) !== undefined) return zkError.nodeExists;
   if (found.owner !== 0) return zkError.noChildrenForEphemerals;
   const growth = { count: 1, bytes: data?.length ?? 0 };
-  const place = { path, parent: found.place };
-  if (exceedsQuota(tree, place, growth)) return zkError.quotaExceeded;
-  if (isEphemeral(mode) && tree.ephemeralLoadOf(session.id) + loadOf(path) > ephemeralLoadMax) {
-    return zkError.quotaExceeded;
-  }
-  const measured = measuredNodes(tree, path);
-  if (measured > context.scans.left) return zkError.quotaExceeded;
-  context.scans.left -= measured;
+  if (exceedsQuota(tree, path, growth)) return zkError.quotaExceeded;
+  const fresh = newZnode(path, newFields(context, op), aclOf(entries));
+  if (exceedsEphemerals(tree, fresh, 0)) return zkError.quotaExceeded;
+  if (context.scans.left <= 0 && quotaTopOf(path, statsName) !== null) return zkError.quotaExceeded;
 
-  const parent = tree.own(found);
-  parent.children += 1;
-  parent.creates = (parent.creates + 1) | 0;
-  parent.pzxid = context.zxid;
-  const node = new Znode(place, newFields(context, op), tree.share(acl));
-  tree.add(node, data);
-  beginUsage(tree, node);
-  countUsage(tree, place, growth);
+  const [children, creates] = [found.children + 1, (found.creates + 1) | 0];
+  const parent = tree.put(found, { ...found, children, creates, pzxid: context.zxid });
+  const node = tree.put(undefined, fresh, data);
+  context.scans.left -= measureUsage(tree, node);
+  countUsage(tree, path, growth);
   context.events.push({ type: eventType.created, node });
   context.events.push({ type: eventType.childrenChanged, node: parent });
   return node;
+}
+
+/** Whether a node would be too much for its session. @param before its present `loadOf` */
+function exceedsEphemerals(tree: ZnodeTree, { owner, path, acl }: Znode, before: number): boolean {
+  if (owner === 0) return false;
+  const growth = loadOf(path, acl) - before;
+  return growth > 0 && tree.ephemerals.loadOf(owner) + growth > ephemeralLoadMax;
 }
 
 function newFields({ zxid, timeMillis, session }: WriteContext, { mode, ttlMillis }: CreateZnode) {
@@ -158,14 +195,12 @@ function setData(context: WriteContext, op: SetZnodeData): Znode | ZkError {
   const found = permitted(context, op.path, permission.write);
   if (typeof found === 'number') return found;
   const growth = { count: 0, bytes: (op.data?.length ?? 0) - found.dataBytes };
-  if (exceedsQuota(tree, found.place, growth)) return zkError.quotaExceeded;
+  if (exceedsQuota(tree, op.path, growth)) return zkError.quotaExceeded;
   if (!fits(found.version, op)) return zkError.badVersion;
-  const node = tree.own(found);
-  tree.setData(node, op.data);
-  node.version = (node.version + 1) | 0;
-  node.mzxid = context.zxid;
-  node.mtime = context.timeMillis;
-  countUsage(tree, node.place, growth);
+  const version = (found.version + 1) | 0;
+  const changed = { ...found, version, mzxid: context.zxid, mtime: context.timeMillis };
+  const node = tree.put(found, changed, op.data);
+  countUsage(tree, op.path, growth);
   context.events.push({ type: eventType.dataChanged, node });
   return node;
 }
@@ -185,20 +220,22 @@ function deleteNode(context: WriteContext, op: ZnodeOp & { op: 'delete' }): Znod
 function setAcl(context: WriteContext, op: ZnodeOp & { op: 'setAcl' }): Znode | ZkError {
   const { tree, session } = context;
   if (!isValidPath(op.path)) return zkError.badArguments;
-  const acl = storedAcl(op.acl, session.identities, context.authChars);
-  if (acl === null) return zkError.invalidAcl;
+  const entries = storedAcl(op.acl, session.identities, context.authChars);
+  if (entries === null) return zkError.invalidAcl;
   const found = permitted(context, op.path, permission.admin);
   if (typeof found === 'number') return found;
   if (!fits(found.aversion, op)) return zkError.badVersion;
-  const node = tree.withAcl(found, tree.share(acl));
-  node.aversion = (node.aversion + 1) | 0;
-  return node;
+  const node = { ...found, acl: aclOf(entries), aversion: (found.aversion + 1) | 0 };
+  if (exceedsEphemerals(tree, node, loadOf(op.path, found.acl))) return zkError.quotaExceeded;
+  return tree.put(found, node);
 }
 
 /** The node, if the client has this permission for it. */
-function permitted({ tree, session }: WriteContext, path: string, needed: number): Znode | ZkError {
+function permitted(context: WriteContext, path: string, needed: number): Znode | ZkError {
+  const { tree, session, longAcls } = context;
   const node = tree.find(path);
   if (node === undefined) return isValidPath(path) ? zkError.noNode : zkError.badArguments;
+  longAcls.count(node);
   return allows(node.acl.entries, needed, session.identities) ? node : zkError.noAuth;
 }
 

@@ -6,14 +6,6 @@
  * string of more than 16,383 by its length alone, so such keys make every lookup in a Map slow. */
 export const pathCharsMax = 16_000;
 
-/** A path, linked to those of its ancestors. V8 keeps the hash of each, so to look them all up
- * takes time in proportion to the depth. With `parentOf`, that time would be quadratic. */
-export interface Place {
-  readonly path: string;
-  /** Null: this is the root. */
-  readonly parent: Place | null;
-}
-
 /** The node that lists the members. */
 export const configPath = '/zookeeper/config';
 
@@ -25,6 +17,9 @@ export const limitsName = '/zookeeper_limits';
 
 /** The name of the node with its usage. */
 export const statsName = '/zookeeper_stats';
+
+/** Most names in the path of a subtree with a quota. Each write looks for a quota at each. */
+export const quotaDepthMax = 32;
 
 /** If a node of a quota with this name has this path: the path of the subtree. Otherwise null. */
 export function quotaTopOf(path: string, name: string): string | null {

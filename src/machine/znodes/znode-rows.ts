@@ -1,32 +1,12 @@
 /**
- * The snapshot rows of ZooKeeper's tree, in their order. A tree that was never used has no rows.
+ * The snapshot rows of ZooKeeper's sessions, in their order. The nodes are in the store (znode.ts).
+ * A tree that was never used has no rows.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Index } from '../../raft/types.js';
 import type { Caller } from '../commands/auth-commands.js';
-import type { AclEntry, Identity } from '../commands/znode-commands.js';
-import type { Deadline } from '../deadlines.js';
-
-/** What a node has besides its path, data, ACL and children. */
-export interface ZnodeFields {
-  /** The zxids of its creation, of the last change of its data, and of that of its children. */
-  czxid: number;
-  mzxid: number;
-  pzxid: number;
-  /** The times of the first two, milliseconds since 1970. */
-  ctime: number;
-  mtime: number;
-  /** Changes of its data, changes of its ACL, and children ever created: signed, 32 bits. */
-  version: number;
-  aversion: number;
-  creates: number;
-  /** The session of an ephemeral node; else 0. */
-  owner: LeaseId;
-  isContainer: boolean;
-  /** 0: it has no time to live. */
-  ttlMillis: number;
-}
+import type { Identity } from '../commands/znode-commands.js';
 
 /** A session. Its timeout is the duration of the lease with the same id. */
 export interface ZnodeSession {
@@ -39,8 +19,8 @@ export interface ZnodeSession {
   identities: readonly Identity[];
   /** Whose permissions its writes need. @default nobody has logged in */
   caller?: Caller | undefined;
-  /** Its last user, also while a new connection has not logged in yet. @default it had none */
-  owner?: Caller | undefined;
+  /** The users who have logged in on any of its connections, the latest last. */
+  owners: readonly Caller[];
 }
 
 /** Rows of the tree. */
@@ -51,16 +31,6 @@ export type ZnodeRow =
       readonly zxid: number;
       readonly configIndex: Index;
       readonly nodes: number;
+      readonly sessions: number;
     }
-  | ({ readonly kind: 'znodeSession' } & Readonly<ZnodeSession>)
-  /** An ACL, before the first node that has it. ACLs are numbered in the order of rows, from 0. */
-  | { readonly kind: 'znodeAcl'; readonly entries: readonly AclEntry[] }
-  /** A node, after its parent. */
-  | ({
-      readonly kind: 'znode';
-      readonly path: string;
-      readonly data: Uint8Array | null;
-      readonly acl: number;
-    } & Readonly<ZnodeFields>)
-  /** When a container or a node with a time to live is deleted, by ascending path. */
-  | ({ readonly kind: 'znodeDeadline' } & Deadline<string>);
+  | ({ readonly kind: 'znodeSession' } & Readonly<ZnodeSession>);

@@ -1,326 +1,289 @@
 /**
- * Stores the znodes. A map finds a node by its path, and a `KeyTree` has the nodes in order. The
- * key of a node is its path with U+0001 in place of the last slash. So the children of a node are
- * one range, all its descendants are two, and parents come before their children.
+ * Stores the znodes as rows (znode.ts), together with their totals and the ephemeral nodes of each
+ * session. Recently used nodes and short lists of children are cached.
  *
- * Invariant: a node that a frozen state or an open transaction may need is never changed. A copy
- * takes its place.
+ * Invariant: every change is written to the rows and to the caches at once, so no result depends on
+ * what is cached.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
-import type { AclEntry } from '../commands/znode-commands.js';
-import { KeyTree, type TreeView } from '../keys/key-tree.js';
+import type { RowSpan } from '../../base/store.js';
+import { type ByteText, fromUtf8Text } from '../commands/byte-text.js';
+import type { KeySpan } from '../keys/key-span.js';
+import { type Rows, rowsIn } from '../store/rows.js';
+import { table, withPrefix } from '../store/tables.js';
+import { Ephemerals } from './ephemerals.js';
+import { PathCache } from './path-cache.js';
 import {
-  noBlock,
-  storedValue,
-  ValueBlocks,
-  type ValueOwner,
-  valueBytesOf,
-} from '../keys/value-blocks.js';
-import type { Weight } from '../state-part.js';
-import { charsOf, keyOf } from './acl.js';
-import { limitsName, type Place, pathCharsMax, quotaTopOf } from './znode-path.js';
-import type { ZnodeFields } from './znode-rows.js';
+  childrenSpan,
+  decodeZnode,
+  deeperSpan,
+  encodeZnode,
+  heapBytesOf,
+  inlineBytesMax,
+  keyOf,
+  loadedBytesMax,
+  stemOf,
+  totalsOf,
+  totalsOfRow,
+  type Znode,
+} from './znode.js';
+import { parentOf, pathCharsMax } from './znode-path.js';
+import { addTo, noTotals, type Totals, ZnodeRanges } from './znode-ranges.js';
 
-/** Estimated bytes in V8 of a node without its path, and of an entry of an ACL without its id. */
-const nodeCost = 400;
-const aclEntryCost = 150;
+/** The memory for nodes, and for lists of children, bytes. */
+const nodeCacheBytes = 16 * 1024 * 1024;
+const listCacheBytes = 8 * 1024 * 1024;
 
-/** An ACL that all nodes with equal entries share. */
-export interface SharedAcl {
-  /** Null: it would be too long for a Map (`pathCharsMax`), so equal ACLs are not found. */
-  readonly key: string | null;
-  readonly entries: readonly AclEntry[];
-  nodes: number;
+/** The longest list of children that `childrenOf` returns, by `listBytesOf`. That is about 10,000
+ * short names, which take 10 to 30 ms to read. */
+const listBytesMax = 1024 * 1024;
+
+const allNodes = withPrefix(table.znodes);
+
+/** The names of a node's children, sorted. */
+interface ChildList {
+  readonly path: string;
+  readonly names: string[];
+  readonly bytes: number;
 }
 
-/** A node. Only the tree's owner changes it, after `ZnodeTree.own`. */
-export class Znode implements ZnodeFields {
-  readonly place: Place;
-  readonly key: string;
-  czxid: number;
-  mzxid: number;
-  pzxid: number;
-  ctime: number;
-  mtime: number;
-  version: number;
-  aversion: number;
-  creates: number;
-  readonly owner: LeaseId;
-  readonly isContainer: boolean;
-  readonly ttlMillis: number;
-  children = 0;
-  acl: SharedAcl;
-  value: ValueOwner | null = null;
-  /** How often the tree had been frozen when this object was made. */
-  epoch = 0;
-
-  constructor(place: Place, fields: Readonly<ZnodeFields>, acl: SharedAcl, key = keyAt(place)) {
-    this.place = place;
-    this.key = key;
-    this.czxid = fields.czxid;
-    this.mzxid = fields.mzxid;
-    this.pzxid = fields.pzxid;
-    this.ctime = fields.ctime;
-    this.mtime = fields.mtime;
-    this.version = fields.version;
-    this.aversion = fields.aversion;
-    this.creates = fields.creates;
-    this.owner = fields.owner;
-    this.isContainer = fields.isContainer;
-    this.ttlMillis = fields.ttlMillis;
-    this.acl = acl;
-  }
-
-  get path(): string {
-    return this.place.path;
-  }
-
-  /** A view of its data, valid until the next write. */
-  get data(): Uint8Array | null {
-    return this.value === null ? null : storedValue(this.value);
-  }
-
-  get dataBytes(): number {
-    return this.value === null ? 0 : valueBytesOf(this.value);
-  }
-
-  /** The changes of its children: each was created, and all but the present ones were deleted. */
-  get cversion(): number {
-    return (2 * this.creates - this.children) | 0;
-  }
-
-  /** For `KeyTree`: deleted nodes are removed from it at once, and have no revision. */
-  get isLive(): boolean {
-    return true;
-  }
-
-  get modRevision(): number {
-    return 0;
-  }
+/** The children of a node at one moment, to be read in slices. */
+export interface ChildListing {
+  /** Sorted. They can be iterated once. */
+  readonly names: IterableIterator<string>;
+  /** Must be called soon: until then the store cannot reuse space. */
+  release(): void;
 }
 
 /** What is needed to end a transaction. */
 interface Transaction {
   /** Each change as the node before and after it; undefined: there was none. */
   readonly steps: (readonly [Znode | undefined, Znode | undefined])[];
-  readonly newValues: ValueOwner[];
-  readonly oldValues: ValueOwner[];
+  /** Changes of long data by key. They wait for the end, so that the old data need not be read. */
+  readonly longData: Map<ByteText, Uint8Array | null>;
 }
 
-/** See the head of the file. It does not keep parents and children consistent: its owner does. */
+/** The nodes of a machine. It does not keep parents and children consistent: its owner does. */
 export class ZnodeTree {
-  /** Called before a node is added or removed, or gets other data. */
+  /** Called before the size of a node changes. */
   beforeChange: ((path: string) => void) | null = null;
-  readonly #byPath = new Map<string, Znode>();
-  readonly #sorted = new KeyTree<Znode>();
-  readonly #values = new ValueBlocks();
-  readonly #acls = new Map<string, SharedAcl>();
-  /** The ephemeral nodes of each session that has any, and the sum of their `loadOf`. */
-  readonly #ephemerals = new Map<LeaseId, { readonly paths: Set<string>; load: number }>();
-  /** The paths for which limits are stored. */
-  readonly #quotaTops = new Set<string>();
-  #ephemeralCount = 0;
-  #pathChars = 0;
-  #aclBytes = 0;
-  #epoch = 0;
+  readonly ephemerals: Ephemerals;
+  readonly #rows: Rows;
+  readonly #ranges: ZnodeRanges;
+  readonly #nodes = new PathCache<Znode>(nodeCacheBytes, heapBytesOf);
+  readonly #lists = new PathCache<ChildList>(listCacheBytes, ({ bytes }) => bytes);
   #transaction: Transaction | null = null;
 
-  get size(): number {
-    return this.#byPath.size;
+  /** Opens the tree in these rows, which may be empty. */
+  constructor(rows: Rows) {
+    this.#rows = rows;
+    this.#ranges = new ZnodeRanges(rows, totalsOfRow);
+    this.ephemerals = new Ephemerals(rows);
   }
 
-  get ephemeralCount(): number {
-    return this.#ephemeralCount;
-  }
-
-  /** The size of all paths and data, as ZooKeeper estimates it. */
-  get dataBytes(): number {
-    return this.#pathChars + this.#values.liveBytes;
-  }
-
-  get weight(): Weight {
-    const heap = this.size * nodeCost + 2 * this.#pathChars + this.#aclBytes;
-    return { heap, total: heap + this.#values.liveBytes };
+  /** The totals of all nodes. */
+  get totals(): Readonly<Totals> {
+    return this.#ranges.all;
   }
 
   find(path: string): Znode | undefined {
-    return this.#byPath.get(path);
+    const cached = this.#nodes.get(path);
+    if (cached !== undefined || path[0] !== '/' || path.length > pathCharsMax) return cached;
+    const key = keyOf(path);
+    const row = this.#rows.get(key);
+    if (row === null) return undefined;
+    const node = decodeZnode(key, row, this.#readLong);
+    this.#nodes.set(node);
+    return node;
   }
 
-  /** The names of a node's children, sorted. */
-  childrenOf({ path, children }: Znode): readonly string[] {
+  /** The data of a node that has not been replaced. */
+  dataOf({ loadedData, key }: Znode): Uint8Array | null {
+    return loadedData === undefined ? this.#readLong(table.znodeData, key) : loadedData;
+  }
+
+  /** The names of a node's children, sorted, and valid until the next write. Null: they are too
+   * many to read at once, and need `listChildren`. */
+  childrenOf({ path, children }: Znode): readonly string[] | null {
+    if (children === 0) return [];
+    const cached = this.#lists.get(path);
+    if (cached !== undefined) return cached.names;
+    if (children * listBytesOf(path, '') > listBytesMax) return null;
+    const span = childrenSpan(stemOf(path));
     const names: string[] = [];
-    if (children === 0) return names;
-    const from = `${stemOf(path)}\u0001`;
-    this.#sorted.ascend(from, ({ key }) => names.push(key.slice(from.length)) < children);
+    let bytes = 0;
+    this.#rows.scan(span, 'ascending', (key) => {
+      const name = nameOf(key, span);
+      bytes += listBytesOf(path, name);
+      return names.push(name) < children && bytes <= listBytesMax;
+    });
+    if (bytes > listBytesMax) return null;
+    this.#lists.set({ path, names, bytes });
     return names;
   }
 
-  countDescendants({ path, children }: Znode): number {
-    // The digit 0 is the character after the slash.
-    return children + this.#sorted.count(`${stemOf(path)}/`, `${stemOf(path)}0`);
+  /** Begins to read the children of a node, however many they are. */
+  listChildren({ path }: Znode): ChildListing {
+    const span = childrenSpan(stemOf(path));
+    const view = this.#rows.view();
+    function* names(): Generator<string> {
+      for (const [key] of rowsIn(view, span)) yield nameOf(key, span);
+    }
+    return { names: names(), release: () => view.release() };
+  }
+
+  /** The length of the names of a node's children in UTF-8. */
+  nameBytesBelow({ path, children }: Znode): number {
+    const stem = stemOf(path);
+    return this.#ranges.within(childrenSpan(stem)).pathBytes - children * (stem.length + 1);
+  }
+
+  /** The totals of a node's descendants. It scans at most 2,000 rows. */
+  totalsBelow({ path, children }: Znode): Totals {
+    if (children === 0) return noTotals();
+    const stem = stemOf(path);
+    return addTo(this.#ranges.within(childrenSpan(stem)), this.#ranges.within(deeperSpan(stem)));
+  }
+
+  /** The stored bytes of the nodes whose paths in UTF-8 are in a span. */
+  bytesIn({ from, end }: KeySpan): number {
+    return (end === null ? this.totals.bytes : this.#bytesBefore(end)) - this.#bytesBefore(from);
   }
 
   /** Passes the nodes to `take` in the order of their keys, until it returns false. */
-  ascend(fromKey: string, take: (node: Znode) => boolean): void {
-    this.#sorted.ascend(fromKey, take);
+  ascend(fromKey: ByteText, take: (node: Znode) => boolean): void {
+    const span = { ...allNodes, from: fromKey > allNodes.from ? fromKey : allNodes.from };
+    this.#rows.scan(span, 'ascending', (key, row) => take(decodeZnode(key, row, this.#readLong)));
   }
 
-  /** Passes all descendants of a node to `take`, parents before their children. */
-  eachDescendant({ path }: Znode, take: (node: Znode) => void): void {
-    for (const from of [`${stemOf(path)}\u0001`, `${stemOf(path)}/`]) {
-      this.#sorted.ascend(from, (node) => {
-        if (!node.key.startsWith(from)) return false;
-        take(node);
-        return true;
-      });
+  /** All nodes in that order. The caller may take its time, if nothing is written meanwhile. */
+  *all(): Generator<Znode> {
+    for (const [key, row] of rowsIn(this.#rows, allNodes)) {
+      yield decodeZnode(key, row, this.#readLong);
     }
   }
 
-  /** The paths of a session's ephemeral nodes, sorted. */
-  ephemeralsOf(session: LeaseId): readonly string[] {
-    return [...(this.#ephemerals.get(session)?.paths ?? [])].sort();
-  }
-
-  /** The work to delete a session's ephemeral nodes: the sum of their `loadOf`. */
-  ephemeralLoadOf(session: LeaseId): number {
-    return this.#ephemerals.get(session)?.load ?? 0;
-  }
-
-  /** The nearest path, from this one upwards, for which limits are stored; null: there is none. */
-  quotaTopAt(place: Place): string | null {
-    if (this.#quotaTops.size === 0) return null;
-    for (let at: Place | null = place; at !== null; at = at.parent) {
-      if (this.#quotaTops.has(at.path)) return at.path;
-    }
-    return null;
-  }
-
-  /** The shared form of an ACL. Give it to a node before you ask for the next one. */
-  share(entries: readonly AclEntry[]): SharedAcl {
-    const key = entries.map(keyOf).join('');
-    if (key.length > pathCharsMax) return { key: null, entries, nodes: 0 };
-    return this.#acls.get(key) ?? { key, entries, nodes: 0 };
-  }
-
-  /** Adds a node, with a copy of the data. */
-  add(node: Znode, data: Uint8Array | null): void {
-    node.epoch = this.#epoch;
-    this.setData(node, data);
-    this.#replace(undefined, node);
+  /**
+   * Adds a node, or replaces one.
+   * @param before the node that has this path now
+   * @param data its new data, which is copied. @default it stays
+   * @returns the node as it is stored
+   */
+  put(before: Znode | undefined, node: Znode, data?: Uint8Array | null): Znode {
+    if (data === undefined) return this.#replace(before, node);
+    const dataBytes = data?.length ?? 0;
+    const copy = data && new Uint8Array(data);
+    const loadedData = dataBytes > loadedBytesMax ? undefined : copy;
+    const after = this.#replace(before, { ...node, dataBytes, loadedData });
+    if (dataBytes > inlineBytesMax) this.#setLongData(node.key, copy);
+    else if ((before?.dataBytes ?? 0) > inlineBytesMax) this.#setLongData(node.key, null);
+    return after;
   }
 
   remove(node: Znode): void {
-    this.beforeChange?.(node.path);
-    this.#release(node.value);
     this.#replace(node, undefined);
-  }
-
-  /** Returns the node for a change: itself, or a copy that has taken its place. */
-  own(node: Znode): Znode {
-    const isFree = node.epoch === this.#epoch && this.#transaction === null;
-    return isFree ? node : this.withAcl(node, node.acl);
-  }
-
-  /** Replaces a node by a copy with this ACL, and returns the copy. */
-  withAcl(node: Znode, acl: SharedAcl): Znode {
-    const copy = new Znode(node.place, node, acl, node.key);
-    copy.children = node.children;
-    copy.value = node.value;
-    copy.epoch = this.#epoch;
-    this.#replace(node, copy);
-    return copy;
-  }
-
-  /** Gives an owned node a copy of the data. */
-  setData(node: Znode, data: Uint8Array | null): void {
-    this.beforeChange?.(node.path);
-    this.#release(node.value);
-    node.value = null;
-    if (data === null) return;
-    node.value = { block: noBlock, slot: 0 };
-    this.#values.place(node.value, data.length).set(data);
-    this.#transaction?.newValues.push(node.value);
-    this.#values.tidy();
+    if (node.dataBytes > inlineBytesMax) this.#setLongData(node.key, null);
   }
 
   /** Runs `work`, and takes back its changes if it returns false. */
   transact(work: () => boolean): void {
-    const transaction: Transaction = { steps: [], newValues: [], oldValues: [] };
+    const transaction: Transaction = { steps: [], longData: new Map() };
     this.#transaction = transaction;
     const isKept = work();
     this.#transaction = null;
-    for (const value of isKept ? transaction.oldValues : transaction.newValues) {
-      this.#release(value);
-    }
-    if (isKept) return;
-    for (const [before, after] of transaction.steps.reverse()) this.#replace(after, before);
+    if (isKept) for (const [key, data] of transaction.longData) this.#setLongData(key, data);
+    else for (const [before, after] of transaction.steps.reverse()) this.#replace(after, before);
   }
 
-  /** The nodes at this moment. Call `done` when they are not needed any more. */
-  freeze(): { readonly nodes: TreeView<Znode>; readonly done: () => void } {
-    this.#epoch += 1;
-    return { nodes: this.#sorted.freeze(), done: this.#values.read() };
+  /** See `StatePart.flush`. */
+  flush(): void {
+    this.#ranges.flush();
   }
 
-  #release(value: ValueOwner | null): void {
-    if (value === null) return;
-    if (this.#transaction === null) this.#values.release(value);
-    else this.#transaction.oldValues.push(value);
+  readonly #readLong = (letter: string, key: ByteText): Uint8Array => {
+    const waiting = letter === table.znodeData ? this.#transaction?.longData.get(key) : null;
+    return waiting ?? (this.#rows.get(letter + key) as Uint8Array);
+  };
+
+  #setLongData(key: ByteText, data: Uint8Array | null): void {
+    if (this.#transaction !== null) this.#transaction.longData.set(key, data);
+    else if (data === null) this.#rows.delete(table.znodeData + key);
+    else this.#rows.put(table.znodeData + key, data);
   }
 
-  #replace(before: Znode | undefined, after: Znode | undefined): void {
+  #replace<After extends Znode | undefined>(before: Znode | undefined, after: After): After {
+    const { path, key, owner } = (after ?? before) as Znode;
+    const hasOtherAcl = before?.acl !== after?.acl;
+    const isResized = hasOtherAcl || before?.dataBytes !== after?.dataBytes;
+    if (isResized) this.beforeChange?.(path);
     this.#transaction?.steps.push([before, after]);
-    if (after !== undefined) {
-      this.#byPath.set(after.path, after);
-      this.#sorted.set(after);
-      this.#countAcl(after.acl, 1);
-      if (before === undefined) this.#count(after, 1);
+    if (after === undefined) {
+      this.#rows.delete(key);
+      this.#nodes.delete(path);
+    } else {
+      this.#rows.put(key, encodeZnode(after));
+      this.#nodes.set(after);
     }
-    if (before === undefined) return;
-    this.#countAcl(before.acl, -1);
-    if (after !== undefined) return;
-    this.#byPath.delete(before.path);
-    this.#sorted.remove(before.key);
-    this.#count(before, -1);
+    if (!isResized) return after;
+    const change = after === undefined ? noTotals() : totalsOf(after);
+    this.#ranges.add(key, before === undefined ? change : addTo(change, totalsOf(before), -1));
+    if (hasOtherAcl) this.#replaceLongAcl(key, before?.acl.bytes, after?.acl.bytes);
+    if (owner !== 0) this.ephemerals.replace(before, after);
+    if (before === undefined || after === undefined) this.#changeList(path, after !== undefined);
+    return after;
   }
 
-  #count({ path, owner }: Znode, step: 1 | -1): void {
-    this.#pathChars += step * path.length;
-    const top = quotaTopOf(path, limitsName);
-    if (top !== null) this.#quotaTops[step === 1 ? 'add' : 'delete'](top);
-    if (owner === 0) return;
-    this.#ephemeralCount += step;
-    const own = this.#ephemerals.get(owner) ?? { paths: new Set(), load: 0 };
-    own.paths[step === 1 ? 'add' : 'delete'](path);
-    own.load += step * loadOf(path);
-    if (own.load === 0) this.#ephemerals.delete(owner);
-    else this.#ephemerals.set(owner, own);
+  #replaceLongAcl(key: ByteText, before?: Uint8Array, after?: Uint8Array): void {
+    if (after && after.length > inlineBytesMax) this.#rows.put(table.znodeAcls + key, after);
+    else if (before && before.length > inlineBytesMax) this.#rows.delete(table.znodeAcls + key);
   }
 
-  #countAcl(acl: SharedAcl, step: 1 | -1): void {
-    acl.nodes += step;
-    if (acl.nodes !== (step === 1 ? 1 : 0)) return;
-    this.#aclBytes += step * (acl.entries.length * aclEntryCost + 2 * charsOf(acl.entries));
-    if (acl.key === null) return;
-    if (step === 1) this.#acls.set(acl.key, acl);
-    else this.#acls.delete(acl.key);
+  /** Updates the cached children of a node's parent. The recipe for locks lists after each change. */
+  #changeList(child: string, isAdded: boolean): void {
+    const list = this.#lists.get(parentOf(child));
+    if (list === undefined) return;
+    const { path, names } = list;
+    const name = child.slice(child.lastIndexOf('/') + 1);
+    const bytes = list.bytes + (isAdded ? 1 : -1) * listBytesOf(path, name);
+    if (isAdded) names.splice(positionOf(name, names), 0, name);
+    else names.splice(positionOf(name, names), 1);
+    if (bytes > listBytesMax || names.length === 0) this.#lists.delete(path);
+    else this.#lists.set({ path, names, bytes });
+  }
+
+  /** The stored bytes of the nodes whose paths are before a text. */
+  #bytesBefore(text: ByteText): number {
+    if (text <= '/') return 0;
+    const end = table.znodes + text;
+    let { bytes } = this.#ranges.within({ from: table.znodes, end });
+    // A key is in another order than its path only if the text begins with the path of its parent.
+    for (let at = 0; at < text.length; at++) {
+      const next = text[at] as string;
+      if (next === '\0' || next > '/') continue;
+      const children = childrenSpan(text.slice(0, at));
+      const from = next === '/' ? children.from + text.slice(at + 1) : children.from;
+      bytes -= this.#ranges.within({ from, end: next === '\u0001' ? end : children.end }).bytes;
+    }
+    return bytes;
   }
 }
 
-/** The work to delete a node, in nodes with a short path. */
-export function loadOf(path: string): number {
-  return 1 + Math.floor(path.length / 100);
+/** Estimated bytes of a name in a list. V8 may keep the whole path for it. */
+function listBytesOf(parent: string, name: string): number {
+  return 70 + parent.length + name.length;
 }
 
-/** A path without a slash at its end: only the root has one. */
-function stemOf(path: string): string {
-  return path === '/' ? '' : path;
+function nameOf(key: ByteText, children: RowSpan): string {
+  return fromUtf8Text(key.slice(children.from.length));
 }
 
-function keyAt({ path }: Place): string {
-  if (path === '/') return '';
-  const slash = path.lastIndexOf('/');
-  return `${path.slice(0, slash)}\u0001${path.slice(slash + 1)}`;
+/** The position of the first name that is not before this one. */
+function positionOf(name: string, names: readonly string[]): number {
+  let low = 0;
+  for (let high = names.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if ((names[middle] as string) < name) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

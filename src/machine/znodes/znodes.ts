@@ -4,23 +4,18 @@
  * sessions that were opened or ended. Source: docs/adr/0080.
  *
  * Invariants: only the newest connection of a session can write, and only in its own order, without
- * gaps. An ephemeral node exists only while its session does. The listener gets the events of a
- * write before its result, and both before the next write is applied.
+ * gaps. An ephemeral node exists only while its session does, unless there are too many to delete in
+ * one entry: then time checkpoints delete the rest. The listener gets the events of a write before
+ * its result, and both before the next write is applied.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { leasesMax, leaseTtlMillisMin, scannedMax } from '../../base/limits.js';
+import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
-import {
-  type AuthBook,
-  anonymous,
-  type Caller,
-  type Need,
-  named,
-  toWrite,
-} from '../commands/auth-commands.js';
+import { type AuthBook, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
+import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
 import { refusedWith } from '../commands/refused.js';
@@ -33,26 +28,42 @@ import {
   type ZnodeWrite,
   zkError,
 } from '../commands/znode-commands.js';
-import { type Deadline, Deadlines, type Timed } from '../deadlines.js';
-import type { TreeView } from '../keys/key-tree.js';
+import type { Timed } from '../deadlines.js';
+import type { KeySpan } from '../keys/key-span.js';
 import type { Leases } from '../leases/leases.js';
 import { numbersBehind } from '../new-cluster.js';
 import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import { Rows } from '../store/rows.js';
+import { StoredDeadlines } from '../store/stored-deadlines.js';
+import { table } from '../store/tables.js';
 import { authCharsMax, charsOf, permission, withIdentities } from './acl.js';
+import { measuredPerCommandMax } from './quotas.js';
+import { aclOf, loadOf, newZnode, type Znode } from './znode.js';
 import { applyEdit } from './znode-edits.js';
-import { applyOp, eventType, remove, type WriteContext, type ZnodeEvent } from './znode-ops.js';
-import { configPath, fixedPaths, isValidPath, parentOf } from './znode-path.js';
+import {
+  applyOp,
+  ephemeralLoadMax,
+  eventType,
+  LongAcls,
+  remove,
+  type WriteContext,
+  type ZnodeEvent,
+} from './znode-ops.js';
+import { configPath, fixedPaths, parentOf } from './znode-path.js';
 import type { ZnodeRow, ZnodeSession } from './znode-rows.js';
-import { type SharedAcl, Znode, ZnodeTree } from './znode-tree.js';
+import { ZnodeTree } from './znode-tree.js';
 
 /** Most sessions. `freeze` copies them, which takes a few milliseconds at this number. */
 const znodeSessionsMax = 100_000;
 
+/** Most owners of a session. One more replaces the earliest. */
+const ownersMax = 16;
+
 /** The length of a session's password, bytes. */
 export const passwordBytes = 16;
 
-/** Estimated bytes of a session in V8, without its lease and the text of its identities. */
+/** Estimated bytes of a session in V8, without its lease and the text of its names. */
 const sessionCost = 500;
 
 /** Receives what the machine does to the tree, while it applies an entry. It may read the tree, and
@@ -69,18 +80,9 @@ export interface ZnodeListener {
 }
 
 /** The part of the tree that only reads. */
-export type ReadableTree = Pick<
+export type ReadableTree = Omit<
   ZnodeTree,
-  | 'size'
-  | 'ephemeralCount'
-  | 'dataBytes'
-  | 'find'
-  | 'ascend'
-  | 'childrenOf'
-  | 'countDescendants'
-  | 'ephemeralsOf'
-  | 'ephemeralLoadOf'
-  | 'quotaTopAt'
+  'beforeChange' | 'put' | 'remove' | 'transact' | 'flush'
 >;
 
 /** What a front end may use. */
@@ -91,16 +93,17 @@ export interface ZnodeBook {
   /** Whether the members have changed since `/zookeeper/config` was written. */
   readonly isConfigOld: boolean;
   listener: ZnodeListener | null;
-  /** Whether a session's user is gone, has another password, or may not write one of its ephemeral
-   * nodes any more. Such a session gets no connection, so it expires. It does not end at once: its
-   * client may count on a lock until then. Source: docs/adr/0104. */
+  /** Whether all users of a session are gone or have other passwords, or it has an ephemeral node
+   * that none of the rest may write. Such a session gets no connection, so it expires. It does not
+   * end at once: its client may count on a lock until then. Source: docs/adr/0104. */
   isRevoked(session: LeaseId): boolean;
 }
 
 /** The parts of the machine that the tree depends on. */
 interface ZnodeParts {
   readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'renew' | 'revoke'>;
-  readonly auth: AuthBook;
+  readonly rows: Rows;
+  readonly auth: AuthBook & { writableZnodes(user: string, path: ByteText): KeySpan | null };
   readonly stored: { isFull(user: string): boolean };
   readonly members: { readonly newest: { readonly index: Index } | null };
   readonly policy: { readonly containerMillis: number };
@@ -108,21 +111,28 @@ interface ZnodeParts {
 
 const none: readonly Znode[] = [];
 
+/** What readers see until the first write. It is never changed. */
+const unusedTree = withFixedNodes(new ZnodeTree(new Rows()));
+
 /** The tree and the sessions of a machine. */
 export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZnodes, ZnodeRow> {
-  readonly deadlines = new Deadlines<Deadline<string>>();
+  /** By path in UTF-8; or by the id of a session that has ended and still has nodes. */
+  readonly deadlines: StoredDeadlines;
   readonly sessions = new Map<LeaseId, ZnodeSession>();
   listener: ZnodeListener | null = null;
   readonly #parts: ZnodeParts;
-  #tree = firstTree();
+  #tree = unusedTree;
+  #beforeChange: ZnodeTree['beforeChange'] = null;
   #zxid = 0;
   #configIndex: Index = 0;
-  #identityChars = 0;
-  /** While rows are restored: the ACLs so far, and how many nodes there must be. */
-  #restoring: { readonly acls: SharedAcl[]; readonly nodes: number } | null = null;
+  /** The characters of the identities and owners of all sessions. */
+  #nameChars = 0;
+  /** While rows are restored: how many nodes and sessions there must be. */
+  #restoring: { readonly nodes: number; readonly sessions: number } | null = null;
 
   constructor(parts: ZnodeParts) {
     this.#parts = parts;
+    this.deadlines = new StoredDeadlines(parts.rows, table.znodeDeadlines);
   }
 
   get zxid(): number {
@@ -135,7 +145,8 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
 
   /** See `ZnodeTree`. */
   set beforeChange(listener: ZnodeTree['beforeChange']) {
-    this.#tree.beforeChange = listener;
+    this.#beforeChange = listener;
+    if (this.#tree !== unusedTree) this.#tree.beforeChange = listener;
   }
 
   get isConfigOld(): boolean {
@@ -144,15 +155,14 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
 
   get weight(): Weight {
     if (this.#zxid === 0) return { heap: 0, total: 0 };
-    const { heap, total } = this.#tree.weight;
-    const sessions = this.sessions.size * sessionCost + this.#identityChars;
-    return { heap: heap + sessions, total: total + sessions };
+    const heap = this.sessions.size * sessionCost + this.#nameChars;
+    return { heap, total: heap + this.#tree.totals.bytes };
   }
 
   apply(meta: ApplyMeta, command: WriteZnodes | EditZnodes): Reply {
     if (command.op === 'editZnodes') return this.#edit(meta, command);
     const { writes, isFull } = command;
-    const limits = { isFull, scans: { left: scannedMax(this.#tree.size) } };
+    const limits = { isFull, scans: { left: measuredPerCommandMax } };
     for (const write of writes) {
       const { request } = write;
       if (request.op === 'connect') this.#connect(meta, write, request);
@@ -164,7 +174,9 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
 
   /** Returns the error for a claim that does not hold; null: its node still exists as created. */
   claimFault({ key, createRevision: czxid }: Claim): ErrorInfo | null {
-    if (this.#tree.find(decodeUtf8(key) ?? '')?.czxid === czxid) return null;
+    const node = this.#tree.find(decodeUtf8(key) ?? '');
+    const isOrphan = node !== undefined && node.owner !== 0 && !this.sessions.has(node.owner);
+    if (!isOrphan && node?.czxid === czxid) return null;
     const message = `the znode with czxid ${czxid} does not exist any more: nothing was written`;
     return { code: 'FENCED', message };
   }
@@ -172,44 +184,68 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
   isRevoked(session: LeaseId): boolean {
     const { auth } = this.#parts;
     if (auth.state.tokenKey === null) return false;
-    const owner = this.sessions.get(session)?.owner;
-    const need = this.#tree.ephemeralsOf(session).map((path) => toWrite(named('znodes', path)));
+    const { ephemerals } = this.#tree;
+    const owners = this.sessions.get(session)?.owners ?? [];
+    const valid = owners.filter((owner) => auth.denial(owner, []) === null);
     // Clients get their session before they log in.
-    if (owner === undefined) return need.length > 0;
-    return auth.denial(owner, need) !== null;
+    if (valid.length === 0) return owners.length > 0 || ephemerals.loadOf(session) > 0;
+    // It looks at one node for each permission, since each change of a user asks this of all.
+    for (let path = ephemerals.firstFrom(session, '/'); path !== null; ) {
+      const first = path;
+      const [span] = valid.flatMap(({ name }) => auth.writableZnodes(name, first) ?? []);
+      if (span === undefined) return true;
+      path = span.end === null ? null : ephemerals.firstFrom(session, span.end);
+    }
+    return false;
   }
 
-  /** A lease has ended. If it was a session, one zxid ends it and deletes its ephemeral nodes. */
+  /** The work to delete the ephemeral nodes of a lease, by `loadOf`. */
+  ephemeralLoadOf(lease: LeaseId): number {
+    return this.sessions.has(lease) ? this.#tree.ephemerals.loadOf(lease) : 0;
+  }
+
+  /** A lease has ended. If it was a session, one zxid ends it and deletes its ephemeral nodes. Only
+   * an imported session can have too many for that. */
   release(lease: LeaseId): void {
     const session = this.sessions.get(lease);
-    if (session === undefined) return;
-    this.#identify(session, []);
-    this.sessions.delete(lease);
-    this.#remove(this.#tree.ephemeralsOf(lease));
-    this.listener?.ended(lease);
+    if (session !== undefined) this.#end(session, ephemeralLoadMax);
   }
 
   expire(uptimeMillis: number): void {
-    for (const { id: path } of this.deadlines.expire(uptimeMillis)) {
-      this.deadlines.delete(path);
-      if (this.#tree.find(path)?.children === 0) this.#remove([path]);
+    let loadLeft = ephemeralLoadMax;
+    for (const id of this.deadlines.expire(uptimeMillis)) {
+      if (id.startsWith('/')) {
+        this.deadlines.delete(id);
+        const path = fromUtf8Text(id);
+        if (this.#tree.find(path)?.children === 0) loadLeft -= this.#remove([path], loadLeft);
+      } else loadLeft -= this.#removeEphemerals(BigInt(id), loadLeft);
+      if (loadLeft <= 0) return;
     }
   }
 
   /** Begins a new cluster. Clients may have seen later states of the old one, such as a lock that
    * they took. So all sessions end, and zxids continue far above. */
   beginAnew(floor: number): void {
+    this.#use();
     this.#zxid = numbersBehind(this.#zxid, floor);
-    for (const id of [...this.sessions.keys()]) this.#parts.leases.revoke(id);
+    let loadLeft = ephemeralLoadMax;
+    for (const session of [...this.sessions.values()]) {
+      loadLeft -= this.#end(session, loadLeft);
+      this.#parts.leases.revoke(session.id);
+    }
+  }
+
+  flush(): void {
+    this.#tree.flush();
   }
 
   freeze(): FrozenPart {
     if (this.#zxid === 0) return { rows: [] };
-    const { nodes, done } = this.#tree.freeze();
     const [zxid, configIndex] = [this.#zxid, this.#configIndex];
-    const first: ZnodeRow[] = [{ kind: 'znodeTree', zxid, configIndex, nodes: nodes.live }];
-    for (const session of this.sessions.values()) first.push({ kind: 'znodeSession', ...session });
-    return { rows: rowsOf(first, nodes, this.deadlines.freeze()), done };
+    const counts = { nodes: this.#tree.totals.count, sessions: this.sessions.size };
+    const rows: ZnodeRow[] = [{ kind: 'znodeTree', zxid, configIndex, ...counts }];
+    for (const session of this.sessions.values()) rows.push({ kind: 'znodeSession', ...session });
+    return { rows };
   }
 
   restore(row: ZnodeRow): void {
@@ -217,11 +253,26 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
   }
 
   restored(): void {
-    const nodes = this.#restoring?.nodes ?? fixedPaths.length;
+    const { nodes = fixedPaths.length, sessions = 0 } = this.#restoring ?? {};
+    const stored = new ZnodeTree(this.#parts.rows);
+    if (this.#restoring !== null || stored.totals.count > 0) this.#open(stored);
     this.#restoring = null;
-    if (this.#tree.size !== nodes || fixedPaths.some((path) => !this.#tree.find(path))) {
+    if (this.#tree.totals.count !== nodes || fixedPaths.some((path) => !this.#tree.find(path))) {
       throw new StateRowError('a tree without all its znodes');
     }
+    if (this.sessions.size !== sessions) throw new StateRowError('a tree without all its sessions');
+  }
+
+  /** Call it before a write that needs no session. The first one stores the fixed nodes. */
+  #use(): void {
+    if (this.#tree !== unusedTree) return;
+    // They keep their size, so nothing is reported.
+    this.#open(withFixedNodes(new ZnodeTree(this.#parts.rows)));
+  }
+
+  #open(tree: ZnodeTree): void {
+    this.#tree = tree;
+    tree.beforeChange = this.#beforeChange;
   }
 
   #connect({ index }: ApplyMeta, write: ZnodeWrite, request: ConnectSession): void {
@@ -230,16 +281,16 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     if (error !== zkError.none) return this.listener?.written(write, error, none);
     let session = this.sessions.get(write.session);
     if (session === undefined) {
+      this.#use();
       const id = leases.grant(0, Math.max(request.timeoutMillis, leaseTtlMillisMin), index);
       const password = Uint8Array.from(request.password);
-      session = { id, password, attachment: 0, sequence: 0, identities: [] };
+      session = { id, password, attachment: 0, sequence: 0, identities: [], owners: [] };
       this.sessions.set(id, session);
       this.#zxid += 1;
     }
     session.attachment = write.attachment;
     session.sequence = 0;
     this.#identify(session, request.identities, request.caller);
-    session.owner ??= request.caller;
     const timeoutMillis = leases.renew(session.id);
     this.listener?.connected(session, timeoutMillis);
   }
@@ -280,7 +331,6 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
       const identities = withIdentities(session.identities, request.identities);
       if (identities === null) error = zkError.authFailed;
       else this.#identify(session, identities, request.caller ?? session.caller);
-      session.owner = session.caller ?? session.owner;
     } else if (request.op !== 'sync') {
       const zxid = this.#zxid + 1;
       const [tree, isPermitted] = [this.#tree, this.#permissionsOf(session)];
@@ -293,6 +343,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
         isFull,
         scans,
         authChars: { left: authCharsMax },
+        longAcls: new LongAcls(),
         session,
         isPermitted,
         events: [],
@@ -306,13 +357,15 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
 
   /** The machine has checked that the sender is root. */
   #edit({ index, term, timeMillis }: ApplyMeta, { isSuper, edits }: EditZnodes): Reply {
+    this.#use();
     const context = {
       tree: this.#tree,
       zxid: this.#zxid + 1,
       timeMillis,
       isFull: false,
-      scans: { left: scannedMax(this.#tree.size) },
+      scans: { left: measuredPerCommandMax },
       authChars: { left: 0 },
+      longAcls: new LongAcls(),
       session: { id: 0, identities: isSuper ? [{ scheme: 'super', id: '' }] : [] },
       isPermitted: null,
       events: [],
@@ -337,18 +390,44 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
   #setConfig({ timeMillis }: ApplyMeta, config: { index: Index; data: Uint8Array }): void {
     if (config.index <= this.#configIndex) return;
     this.#configIndex = config.index;
-    const node = this.#tree.own(this.#tree.find(configPath) as Znode);
-    this.#tree.setData(node, config.data);
-    node.mzxid = this.#zxid + 1;
-    node.mtime = timeMillis;
+    this.#use();
+    const old = this.#tree.find(configPath) as Znode;
+    const changed = { ...old, mzxid: this.#zxid + 1, mtime: timeMillis };
+    const node = this.#tree.put(old, changed, config.data);
     this.#commit({ zxid: node.mzxid, events: [{ type: eventType.dataChanged, node }] });
   }
 
-  /** Deletes nodes without children, with one zxid. */
-  #remove(paths: readonly string[]): void {
+  /** Ends a session, but not its lease. For the rest, see `#remove`. */
+  #end(session: ZnodeSession, loadMax: number): number {
+    this.#nameChars -= nameCharsOf(session);
+    this.sessions.delete(session.id);
+    const load = this.#removeEphemerals(session.id, loadMax);
+    this.listener?.ended(session.id);
+    return load;
+  }
+
+  /** Deletes nodes of a session that has ended, and leaves the rest to `expire`. See `#remove`. */
+  #removeEphemerals(session: LeaseId, loadMax: number): number {
+    const { ephemerals } = this.#tree;
+    const load = this.#remove(loadMax > 0 ? ephemerals.pathsOf(session) : [], loadMax);
+    if (ephemerals.loadOf(session) > 0) this.deadlines.set(String(session), 1);
+    else this.deadlines.delete(String(session));
+    return load;
+  }
+
+  /** Deletes nodes without children, with one zxid, until their `loadOf` has reached `loadMax`.
+   * @returns that load */
+  #remove(paths: Iterable<string>, loadMax: number): number {
     const context = { tree: this.#tree, zxid: this.#zxid + 1, events: [] };
-    for (const path of paths) remove(context, this.#tree.find(path) as Znode);
+    let load = 0;
+    for (const path of paths) {
+      const node = this.#tree.find(path) as Znode;
+      remove(context, node);
+      load += loadOf(path, node.acl);
+      if (load >= loadMax) break;
+    }
     this.#commit(context);
+    return load;
   }
 
   #commit({ zxid, events }: Pick<WriteContext, 'zxid' | 'events'>): void {
@@ -360,64 +439,51 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
   }
 
   /** Decides when a container or a node with a time to live is deleted, if it has no child then. */
-  #schedule({ type, node: { path: id, ttlMillis, isContainer, children } }: ZnodeEvent): void {
+  #schedule({ type, node: { path, ttlMillis, isContainer, children } }: ZnodeEvent): void {
     const { deadlines } = this;
+    const id = utf8Text(path);
     if (type === eventType.deleted) deadlines.delete(id);
     else if (type !== eventType.childrenChanged) {
-      if (ttlMillis > 0) deadlines.set({ id, ttlMillis, endMillis: null });
-    } else if (children === 0 && (isContainer || deadlines.get(id) === undefined)) {
-      deadlines.set({ id, ttlMillis: this.#parts.policy.containerMillis, endMillis: null });
+      if (ttlMillis > 0) deadlines.set(id, ttlMillis);
+    } else if (children === 0 && (isContainer || !deadlines.has(id))) {
+      deadlines.set(id, this.#parts.policy.containerMillis);
     }
   }
 
   #identify(session: ZnodeSession, identities: ZnodeSession['identities'], caller?: Caller): void {
-    this.#identityChars += charsOf(identities) - charsOf(session.identities);
+    this.#nameChars -= nameCharsOf(session);
     session.identities = identities;
     if (session.caller !== caller) session.caller = caller;
+    if (caller !== undefined) {
+      const others = session.owners.filter(({ name }) => name !== caller.name);
+      session.owners = [...others, caller].slice(-ownersMax);
+    }
+    this.#nameChars += nameCharsOf(session);
   }
 
   /** @returns false if the row contradicts earlier ones. */
   #restore(row: ZnodeRow): boolean {
     if (row.kind === 'znodeTree') {
       if (this.#restoring !== null || row.zxid === 0) return false;
-      this.#restoring = { acls: [], nodes: row.nodes };
-      this.#tree = new ZnodeTree();
+      this.#restoring = { nodes: row.nodes, sessions: row.sessions };
       this.#zxid = row.zxid;
       this.#configIndex = row.configIndex;
       return true;
     }
+    const { id, attachment, sequence, owners } = row;
     if (this.#restoring === null) return false;
-    const { acls } = this.#restoring;
-    if (row.kind === 'znodeAcl') return acls.push(this.#tree.share(row.entries)) > 0;
-    if (row.kind === 'znode') return this.#restoreNode(row, acls[row.acl]);
-    if (row.kind === 'znodeDeadline') {
-      const { id, ttlMillis, endMillis } = row;
-      const node = this.#tree.find(id);
-      const mayEnd = node !== undefined && (node.isContainer || node.ttlMillis > 0);
-      return mayEnd && this.deadlines.restore({ id, ttlMillis, endMillis });
-    }
-    const { id, attachment, sequence } = row;
     if (this.sessions.has(id) || !this.#parts.leases.exists(id)) return false;
     const password = Uint8Array.from(row.password);
-    const session = { id, password, attachment, sequence, identities: [], owner: row.owner };
+    const session = { id, password, attachment, sequence, identities: [], owners };
     this.sessions.set(id, session);
+    this.#nameChars += nameCharsOf(session);
     this.#identify(session, row.identities, row.caller);
     return true;
   }
+}
 
-  #restoreNode(row: ZnodeRow & { kind: 'znode' }, acl: SharedAcl | undefined): boolean {
-    const tree = this.#tree;
-    const { path, owner } = row;
-    const parent = tree.find(parentOf(path));
-    if (acl === undefined || !isValidPath(path) || tree.find(path) !== undefined) return false;
-    if (path !== '/' && parent?.owner !== 0) return false;
-    if (owner !== 0 && !this.sessions.has(owner)) return false;
-    const mayEnd = owner !== 0 || row.isContainer || row.ttlMillis > 0;
-    if (mayEnd && fixedPaths.includes(path)) return false;
-    if (parent !== undefined) parent.children += 1;
-    tree.add(new Znode({ path, parent: parent?.place ?? null }, row, acl), row.data);
-    return true;
-  }
+function nameCharsOf({ identities, owners }: ZnodeSession): number {
+  return owners.reduce((sum, { name }) => sum + name.length, charsOf(identities));
 }
 
 /** Whether this is the password of a session. The time taken does not show where they differ. */
@@ -444,61 +510,18 @@ function applyAll(context: WriteContext, ops: readonly ZnodeOp[], nodes: Znode[]
   return error;
 }
 
-/** The tree of a new ZooKeeper ensemble. */
-function firstTree(): ZnodeTree {
-  const tree = new ZnodeTree();
+/** Adds the nodes of a new ZooKeeper ensemble to an empty tree. */
+function withFixedNodes(tree: ZnodeTree): ZnodeTree {
   const times = { czxid: 0, mzxid: 0, pzxid: 0, ctime: 0, mtime: 0, ttlMillis: 0 };
   for (const path of fixedPaths) {
     const isConfig = path === configPath;
     const counts = { version: 0, aversion: isConfig ? -1 : 0, creates: 0 };
     const permissions = isConfig ? permission.read : permission.all;
-    const acl = tree.share([{ permissions, scheme: 'world', id: 'anyone' }]);
+    const acl = aclOf([{ permissions, scheme: 'world', id: 'anyone' }]);
     const parent = tree.find(parentOf(path));
-    if (parent !== undefined) parent.children += 1;
+    if (parent !== undefined) tree.put(parent, { ...parent, children: parent.children + 1 });
     const fields = { ...times, ...counts, owner: 0, isContainer: false };
-    tree.add(new Znode({ path, parent: parent?.place ?? null }, fields, acl), new Uint8Array(0));
+    tree.put(undefined, newZnode(path, fields, acl), new Uint8Array(0));
   }
   return tree;
-}
-
-function* rowsOf(
-  first: readonly ZnodeRow[],
-  nodes: TreeView<Znode>,
-  deadlines: Iterable<Deadline<string>>,
-): Generator<ZnodeRow> {
-  yield* first;
-  const numbers = new Map<SharedAcl, number>();
-  for (const leaf of nodes.leaves()) {
-    for (const node of leaf) {
-      const { acl } = node;
-      if (!numbers.has(acl)) {
-        numbers.set(acl, numbers.size);
-        yield { kind: 'znodeAcl', entries: acl.entries };
-      }
-      yield rowOf(node, numbers.get(acl) as number);
-    }
-  }
-  for (const deadline of deadlines) yield { kind: 'znodeDeadline', ...deadline };
-}
-
-function rowOf(node: Znode, acl: number): ZnodeRow {
-  const { path, data, czxid, mzxid, pzxid, ctime, mtime } = node;
-  const { version, aversion, creates, owner, isContainer, ttlMillis } = node;
-  return {
-    kind: 'znode',
-    path,
-    data,
-    acl,
-    czxid,
-    mzxid,
-    pzxid,
-    ctime,
-    mtime,
-    version,
-    aversion,
-    creates,
-    owner,
-    isContainer,
-    ttlMillis,
-  };
 }

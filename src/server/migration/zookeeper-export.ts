@@ -5,14 +5,15 @@
  * Invariant: the snapshot gets its name only when it is complete and on disk.
  */
 
+import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { QuorateError } from '../../base/errors.js';
 import { JuteWriter } from '../../front/zookeeper/jute.js';
 import type { Machine } from '../../machine/machine.js';
 import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
+import type { Acl, Znode } from '../../machine/znodes/znode.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
-import type { Znode } from '../../machine/znodes/znode-tree.js';
 import type { ReadableTree } from '../../machine/znodes/znodes.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { type Reported, readWhole, wait } from '../offline/backup.js';
@@ -27,6 +28,9 @@ import {
 
 /** The file is written in parts of about this size, bytes. */
 const partBytes = 1024 * 1024;
+
+/** Most ACLs that are remembered. They take about 10 MB. */
+const knownAclsMax = 100_000;
 
 /** A folder that was written. ZooKeeper needs a setting for nodes with a time to live. */
 export interface ExportedZnodes extends ZooKeeperSummary {
@@ -56,16 +60,16 @@ export async function exportZooKeeper(
     await save(temporary);
     const { machine } = await readWhole(temporary, reported);
     const { tree, sessions } = machine.znodes;
-    const nodes = nodesOf(tree);
-    await fs.promises.writeFile(temporary, sealed(partsOf(machine, nodes)), { flush: true });
+    const { acls, hasTtlNodes } = surveyOf(tree);
+    await fs.promises.writeFile(temporary, sealed(partsOf(machine, acls)), { flush: true });
     // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
     const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
     const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
     fs.mkdirSync(below, { recursive: true });
     await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
     await wait((done) => new NodeDisk().syncDirectory(below, done));
-    const counts = { znodes: tree.size, ephemerals: tree.ephemeralCount, sessions: sessions.size };
-    return { folder, zxid, ...counts, hasTtlNodes: nodes.some((node) => node.ttlMillis > 0) };
+    const { count: znodes, ephemerals } = tree.totals;
+    return { folder, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error;
     const message = `cannot write ${folder}: ${error.message}; choose another folder`;
@@ -76,17 +80,30 @@ export async function exportZooKeeper(
   }
 }
 
-/** All nodes, parents first. */
-function nodesOf(tree: ReadableTree): readonly Znode[] {
-  const nodes = [tree.find('/') as Znode];
-  for (const node of nodes) {
-    const stem = node.path === '/' ? '' : node.path;
-    for (const name of tree.childrenOf(node)) nodes.push(tree.find(`${stem}/${name}`) as Znode);
+/** All nodes, parents first, each with the number of its ACL. The numbers count from 1. Equal ACLs
+ * have the same one, unless there are so many others that the first was forgotten. */
+function* nodesOf(tree: ReadableTree): Generator<readonly [Znode, number]> {
+  const numbers = new Map<string, number>();
+  let last = 0;
+  for (const node of tree.all()) {
+    const digest = createHash('sha256').update(node.acl.bytes).digest('base64');
+    if (!numbers.has(digest)) numbers.set(digest, ++last);
+    yield [node, numbers.get(digest) as number];
+    if (numbers.size === knownAclsMax) numbers.clear();
   }
-  return nodes;
 }
 
-function* partsOf({ znodes, leases }: Machine, nodes: readonly Znode[]): Generator<Uint8Array> {
+/** The number of ACLs, and whether any node has a time to live. */
+function surveyOf(tree: ReadableTree): { readonly acls: number; readonly hasTtlNodes: boolean } {
+  const survey = { acls: 0, hasTtlNodes: false };
+  for (const [{ ttlMillis }, acl] of nodesOf(tree)) {
+    survey.acls = Math.max(survey.acls, acl);
+    survey.hasTtlNodes ||= ttlMillis > 0;
+  }
+  return survey;
+}
+
+function* partsOf({ znodes, leases }: Machine, acls: number): Generator<Uint8Array> {
   const out = new JuteWriter(Number.POSITIVE_INFINITY);
   const noDatabaseId = -1;
   out.int(fileHeader.snapshot);
@@ -97,30 +114,35 @@ function* partsOf({ znodes, leases }: Machine, nodes: readonly Znode[]): Generat
     out.long(id);
     out.int(leases.state(id)?.ttlMillis ?? 0);
   }
-  const acls = new Map([...new Set(nodes.map(({ acl }) => acl))].map((acl, at) => [acl, at + 1]));
-  out.int(acls.size);
-  for (const [{ entries }, number] of acls) {
-    out.long(number);
-    out.int(entries.length);
-    for (const { permissions, scheme, id } of entries) {
-      out.int(permissions);
-      out.string(scheme);
-      out.string(id);
-    }
+  out.int(acls);
+  let written = 0;
+  for (const [{ acl }, number] of nodesOf(znodes.tree)) {
+    if (number > written) writeAcl(out, acl, ++written);
+    if (out.length >= partBytes) yield out.take();
   }
-  for (const node of nodes) {
-    writeNode(out, node, acls.get(node.acl) as number);
+  for (const [node, acl] of nodesOf(znodes.tree)) {
+    writeNode(out, node, znodes.tree.dataOf(node), acl);
     if (out.length >= partBytes) yield out.take();
   }
   out.string('/');
   yield out.take();
 }
 
-function writeNode(out: JuteWriter, node: Znode, acl: number): void {
+function writeAcl(out: JuteWriter, { entries }: Acl, number: number): void {
+  out.long(number);
+  out.int(entries.length);
+  for (const { permissions, scheme, id } of entries) {
+    out.int(permissions);
+    out.string(scheme);
+    out.string(id);
+  }
+}
+
+function writeNode(out: JuteWriter, node: Znode, data: Uint8Array | null, acl: number): void {
   const { path, ttlMillis } = node;
   out.string(path === '/' ? '' : path);
   // It lists the members of Quorate.
-  out.buffer(path === configPath ? new Uint8Array(0) : node.data);
+  out.buffer(path === configPath ? new Uint8Array(0) : data);
   for (const long of [acl, node.czxid, node.mzxid, node.ctime, node.mtime]) out.long(long);
   for (const int of [node.version, node.creates, node.aversion]) out.int(int);
   if (node.isContainer) out.long(specialOwner.container);

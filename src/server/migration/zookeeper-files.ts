@@ -15,7 +15,7 @@ import { JuteReader } from '../../front/zookeeper/jute.js';
 import { readAcl } from '../../front/zookeeper/requests.js';
 import type { AclEntry } from '../../machine/commands/znode-commands.js';
 import { permission } from '../../machine/znodes/acl.js';
-import type { ZnodeFields } from '../../machine/znodes/znode-rows.js';
+import type { ZnodeFields } from '../../machine/znodes/znode.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 
 /** The folder below `dataDir` and `dataLogDir`. */

@@ -10,21 +10,18 @@ import { existsSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { commandBytesMax, containerSetting } from '../../base/limits.js';
+import { commandBytesMax } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
-import type { AclEntry } from '../../machine/commands/znode-commands.js';
 import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
 import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
-import type { Weight as StateBounds } from '../../machine/state-part.js';
 import { permission } from '../../machine/znodes/acl.js';
+import type { ImportedZnode } from '../../machine/znodes/znode-importing.js';
 import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
-import { configPath, quotaTopOf, statsName } from '../../machine/znodes/znode-path.js';
-import type { ZnodeRow } from '../../machine/znodes/znode-rows.js';
+import { configPath } from '../../machine/znodes/znode-path.js';
 import { passwordBytes } from '../../machine/znodes/znodes.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
-import { stateBounds } from '../state-bounds.js';
 import {
   filesOf,
   type NumberedFile,
@@ -50,11 +47,12 @@ export interface ZooKeeperFolders {
 
 const otherServer = 'use the folder of another server';
 
-/** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
-export async function importZooKeeper(
-  { folder, logDir = folder, withoutLog = false }: ZooKeeperFolders,
-  bounds = stateBounds(null) as StateBounds,
-): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
+/** @throws QuorateError when files are missing or damaged, or a node exceeds the limits. */
+export async function importZooKeeper({
+  folder,
+  logDir = folder,
+  withoutLog = false,
+}: ZooKeeperFolders): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
   if (!existsSync(folder)) throw refusal(`${folder} does not exist: name ZooKeeper's dataDir`);
   if (!existsSync(logDir)) throw refusal(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
   const snapshots = reading(folder, () => filesOf(folder, 'snapshot'));
@@ -66,9 +64,10 @@ export async function importZooKeeper(
   }
   const { state, zxid: from } = newestOf(snapshots);
   const zxid = await replay(state, from, logs);
-  const machine = reading(folder, () => machineOf(state, zxid, bounds));
+  const machine = reading(folder, () => machineOf(state, zxid));
   const { tree, sessions } = machine.znodes;
-  const counts = { znodes: tree.size, ephemerals: tree.ephemeralCount, sessions: sessions.size };
+  const { count: znodes, ephemerals } = tree.totals;
+  const counts = { znodes, ephemerals, sessions: sessions.size };
   return { summary: { folder, zxid, ...counts }, machine };
 }
 
@@ -113,7 +112,7 @@ async function replay(state: StoredState, from: number, logs: readonly NumberedF
   return last;
 }
 
-function machineOf(state: StoredState, last: number, bounds: StateBounds): Machine {
+function machineOf(state: StoredState, last: number): Machine {
   const nowMillis = Date.now();
   const floor = floorAt(nowMillis);
   // Clients may have seen later zxids: an election raises the zxid without a transaction.
@@ -125,13 +124,10 @@ function machineOf(state: StoredState, last: number, bounds: StateBounds): Machi
   resetConfig(state, zxid);
   const importing = new MachineImporting();
   for (const [id, timeoutMillis] of state.sessions) importing.lease(id, timeoutMillis);
-  for (const row of rowsOf(state, zxid)) {
-    importing.znodeRow(row);
-    const { heap, total } = importing.weight;
-    if (heap <= bounds.heap && total <= bounds.total) continue;
-    const advice = 'use a larger one, or raise NODE_OPTIONS=--max-old-space-size=MEGABYTES';
-    throw refusal(`the znodes do not fit into the memory of this machine: ${advice}`);
-  }
+  const passwords = new Map([...state.sessions.keys()].map((id) => [id, passwordOf(id)]));
+  const tree = importing.znodes({ zxid, nodes: state.nodes.size }, passwords);
+  for (const node of nodesOf(state)) tree.add(node);
+  tree.finish();
   return importing.finish(1, 0, nowMillis, floor);
 }
 
@@ -144,14 +140,8 @@ function resetConfig({ nodes }: StoredState, zxid: number): void {
   nodes.set(configPath, { ...old, data: new Uint8Array(0), mzxid });
 }
 
-function* rowsOf(state: StoredState, zxid: number): Generator<ZnodeRow> {
-  const { nodes, sessions } = state;
-  yield { kind: 'znodeTree', zxid, configIndex: 0, nodes: nodes.size };
-  for (const id of sessions.keys()) {
-    const unattached = { attachment: 0, sequence: 0, identities: [] };
-    yield { kind: 'znodeSession', id, password: passwordOf(id), ...unattached };
-  }
-  const acls = new Map<readonly AclEntry[], number>();
+function* nodesOf(state: StoredState): Generator<ImportedZnode> {
+  const { nodes } = state;
   // A parent's path is the start of its children's.
   for (const path of [...nodes.keys()].sort()) {
     const { acl, data, ...stored } = nodes.get(path) as StoredNode;
@@ -159,30 +149,8 @@ function* rowsOf(state: StoredState, zxid: number): Generator<ZnodeRow> {
     if ((data?.length ?? 0) > commandBytesMax) {
       throw refusal(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
     }
-    if (!acls.has(acl)) {
-      acls.set(acl, acls.size);
-      yield { kind: 'znodeAcl', entries: acl };
-    }
-    const fields = { ...stored, ...kindOf(stored.owner, state), acl: acls.get(acl) as number };
-    yield { kind: 'znode', path, data: usageAt(path, state) ?? data, ...fields };
-    // A node that still has children at its deadline stays.
-    const isUsedContainer = fields.isContainer && fields.creates > 0;
-    const ttlMillis = isUsedContainer ? containerSetting.initial : fields.ttlMillis;
-    if (ttlMillis > 0) yield { kind: 'znodeDeadline', id: path, ttlMillis, endMillis: null };
+    yield { path, data, acl, ...stored, ...kindOf(stored.owner, state) };
   }
-}
-
-/** The usage of a quota, if this is the node for it. It changes without a transaction. */
-function usageAt(path: string, { nodes }: StoredState): Uint8Array | null {
-  const top = quotaTopOf(path, statsName);
-  if (top === null) return null;
-  let [count, bytes] = [0, 0];
-  for (const [each, { data }] of nodes) {
-    if (each !== top && !each.startsWith(`${top}/`)) continue;
-    count += 1;
-    bytes += data?.length ?? 0;
-  }
-  return Buffer.from(`count=${count},bytes=${bytes}`);
 }
 
 /** What the stored owner of a node means. */

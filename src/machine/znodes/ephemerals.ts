@@ -1,0 +1,65 @@
+/**
+ * The ephemeral nodes of each session, as rows:
+ *
+ *     table · session         → the sum of their `loadOf`
+ *     table · session · path  → nothing
+ */
+
+import type { LeaseId } from '../../base/lease-id.js';
+import { u64 } from '../../wire/bytes/format.js';
+import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
+import { decodeRow, encodeRow, noValue } from '../store/row-values.js';
+import { type Rows, rowsIn } from '../store/rows.js';
+import { numberKey, table, withPrefix } from '../store/tables.js';
+import { loadOf, type Znode } from './znode.js';
+
+/** The ephemeral nodes of one tree. */
+export class Ephemerals {
+  readonly #rows: Rows;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** The work to delete a session's nodes: the sum of their `loadOf`. */
+  loadOf(session: LeaseId): number {
+    const row = this.#rows.get(prefixOf(session));
+    return row === null ? 0 : decodeRow(u64, row);
+  }
+
+  /** The paths of a session's nodes, sorted. The caller may delete those that it has received. */
+  *pathsOf(session: LeaseId): Generator<string> {
+    const prefix = prefixOf(session);
+    for (const [key] of rowsIn(this.#rows, { ...withPrefix(prefix), from: `${prefix}/` })) {
+      yield fromUtf8Text(key.slice(prefix.length));
+    }
+  }
+
+  /** The first path of a session that is not before `from`, both in UTF-8; null: there is none. */
+  firstFrom(session: LeaseId, from: ByteText): ByteText | null {
+    const prefix = prefixOf(session);
+    let first: ByteText | null = null;
+    this.#rows.scan({ ...withPrefix(prefix), from: prefix + from }, 'ascending', (key) => {
+      first = key.slice(prefix.length);
+      return false;
+    });
+    return first;
+  }
+
+  /** Follows the change of an ephemeral node. Undefined: it did not, or does not exist. */
+  replace(before: Znode | undefined, after: Znode | undefined): void {
+    const { owner, path } = (after ?? before) as Znode;
+    const growth = (after ? loadOf(path, after.acl) : 0) - (before ? loadOf(path, before.acl) : 0);
+    if (growth === 0) return;
+    const prefix = prefixOf(owner);
+    const load = this.loadOf(owner) + growth;
+    if (load === 0) this.#rows.delete(prefix);
+    else this.#rows.put(prefix, encodeRow(u64, load));
+    if (before === undefined) this.#rows.put(prefix + utf8Text(path), noValue);
+    else if (after === undefined) this.#rows.delete(prefix + utf8Text(path));
+  }
+}
+
+function prefixOf(session: LeaseId): ByteText {
+  return table.ephemerals + numberKey(session);
+}

@@ -1,0 +1,244 @@
+/**
+ * A znode, and its row in the store. The key of the row is the path in UTF-8, with U+0001 in place
+ * of the last slash. So the children of a node are one span, all its descendants are two, and
+ * parents come before their children. Long data and long ACLs have rows of their own, with the same
+ * key in other tables: a new child does not rewrite them, and a list of children does not read them.
+ */
+
+import type { LeaseId } from '../../base/lease-id.js';
+import type { RowSpan } from '../../base/store.js';
+import { ByteReader } from '../../wire/bytes/byte-reader.js';
+import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
+import type { AclEntry } from '../commands/znode-commands.js';
+import { decodeRow, encodeRow } from '../store/row-values.js';
+import { table, withPrefix } from '../store/tables.js';
+import { permission } from './acl.js';
+import { aclFormat } from './znode-format.js';
+import type { Totals } from './znode-ranges.js';
+
+/** The longest data and the longest encoded ACL in the row of a node, bytes. */
+export const inlineBytesMax = 256;
+
+/** The longest data that is read together with its node, bytes. */
+export const loadedBytesMax = 4096;
+
+/** Estimated bytes of a node in the store, without its path, its data and its ACL. */
+const nodeCost = 100;
+
+/** What a node has besides its path, data, ACL and children. */
+export interface ZnodeFields {
+  /** The zxids of its creation, of the last change of its data, and of that of its children. */
+  czxid: number;
+  mzxid: number;
+  pzxid: number;
+  /** The times of the first two, milliseconds since 1970. */
+  ctime: number;
+  mtime: number;
+  /** Changes of its data, changes of its ACL, and children ever created: signed, 32 bits. */
+  version: number;
+  aversion: number;
+  creates: number;
+  /** The session of an ephemeral node; else 0. */
+  owner: LeaseId;
+  isContainer: boolean;
+  /** 0: it has no time to live. */
+  ttlMillis: number;
+}
+
+/** An ACL, and its encoding. */
+export interface Acl {
+  readonly entries: readonly AclEntry[];
+  readonly bytes: Uint8Array;
+}
+
+/** A node at one moment. A change replaces it by another object. */
+export interface Znode extends Readonly<ZnodeFields> {
+  readonly path: string;
+  /** The key of its row. */
+  readonly key: ByteText;
+  readonly children: number;
+  readonly acl: Acl;
+  readonly dataBytes: number;
+  /** Undefined: it is longer than `loadedBytesMax`. Use `ZnodeTree.dataOf`. */
+  readonly loadedData: Uint8Array | null | undefined;
+}
+
+/** Reads the row of a node in the table of long data or of long ACLs. */
+type ReadLong = (letter: string, key: ByteText) => Uint8Array;
+
+/** The ACL of most nodes. They share this object. */
+const openAcl = encoded([{ permissions: permission.all, scheme: 'world', id: 'anyone' }]);
+
+/** The bits of the flags in a row. */
+const flag = { hasData: 1, isEphemeral: 2, isContainer: 4, hasTtl: 8, hasOpenAcl: 16 } as const;
+
+/** Encodes an ACL. */
+export function aclOf(entries: readonly AclEntry[]): Acl {
+  const { permissions, scheme, id } = entries[0] ?? {};
+  const isOpen = permissions === permission.all && scheme === 'world' && id === 'anyone';
+  return isOpen && entries.length === 1 ? openAcl : encoded(entries);
+}
+
+/** The changes of a node's children: each was created, and all but the present ones were deleted. */
+export function cversionOf({ creates, children }: Znode): number {
+  return (2 * creates - children) | 0;
+}
+
+/** The work to delete a node, in nodes with a short path and a short ACL. */
+export function loadOf(path: string, acl: Acl): number {
+  return 1 + Math.floor(path.length / 100) + Math.floor(acl.bytes.length / inlineBytesMax);
+}
+
+/** The key of the row for a path, which must begin with a slash. */
+export function keyOf(path: string): ByteText {
+  if (path === '/') return table.znodes;
+  const text = utf8Text(path);
+  const slash = text.lastIndexOf('/');
+  // A sum of strings would keep its parts, and so a longer string that `path` may be a slice of.
+  return [table.znodes, text.slice(0, slash), '\u0001', text.slice(slash + 1)].join('');
+}
+
+/** The path for the key of a row. */
+export function pathOf(key: ByteText): string {
+  return fromUtf8Text(key.slice(1).replace('\u0001', '/')) || '/';
+}
+
+/** The rows of a node's children. @param stem its path in UTF-8; empty for the root */
+export function childrenSpan(stem: ByteText): RowSpan {
+  return withPrefix(`${table.znodes}${stem}\u0001`);
+}
+
+/** The rows of its other descendants. */
+export function deeperSpan(stem: ByteText): RowSpan {
+  return withPrefix(`${table.znodes}${stem}/`);
+}
+
+/** A path in UTF-8, without a slash at its end: only the root has one. */
+export function stemOf(path: string): ByteText {
+  return path === '/' ? '' : utf8Text(path);
+}
+
+/** What a node adds to the totals of its range. */
+export function totalsOf(node: Znode): Totals {
+  return totals(node.key, flagsOf(node), node.dataBytes, node.acl.bytes.length);
+}
+
+/** The same for a row, of which it reads only the beginning. */
+export function totalsOfRow(key: ByteText, row: Uint8Array): Totals {
+  const reader = new ByteReader(row);
+  return totals(key, reader.u8(), reader.u32(), reader.u32());
+}
+
+/** The value of a node's row. */
+export function encodeZnode(node: Znode): Uint8Array {
+  return encodeRow(rowWriter, node);
+}
+
+/** Decodes the row of a node. The result has no view of it. */
+export function decodeZnode(key: ByteText, row: Uint8Array, readLong: ReadLong): Znode {
+  const reader = new ByteReader(row);
+  const [flags, dataBytes, aclBytes] = [reader.u8(), reader.u32(), reader.u32()];
+  const read = (letter: string, bytes: number): Uint8Array =>
+    new Uint8Array(bytes <= inlineBytesMax ? reader.raw(bytes) : readLong(letter, key));
+  const readData = () =>
+    dataBytes > loadedBytesMax ? undefined : read(table.znodeData, dataBytes);
+  return {
+    path: pathOf(key),
+    key,
+    czxid: reader.u64(),
+    mzxid: reader.u64(),
+    pzxid: reader.u64(),
+    ctime: reader.u64(),
+    mtime: reader.u64(),
+    version: reader.u32() | 0,
+    aversion: reader.u32() | 0,
+    creates: reader.u32() | 0,
+    children: reader.u32(),
+    owner: flags & flag.isEphemeral ? reader.i64() : 0,
+    isContainer: (flags & flag.isContainer) !== 0,
+    ttlMillis: flags & flag.hasTtl ? reader.u64() : 0,
+    acl: flags & flag.hasOpenAcl ? openAcl : decoded(read(table.znodeAcls, aclBytes)),
+    dataBytes,
+    loadedData: flags & flag.hasData ? readData() : null,
+  };
+}
+
+/** A node without children and data. */
+export function newZnode(path: string, fields: Readonly<ZnodeFields>, acl: Acl): Znode {
+  // All nodes have their fields in one order, so that V8 gives them one shape.
+  return {
+    path,
+    key: keyOf(path),
+    czxid: fields.czxid,
+    mzxid: fields.mzxid,
+    pzxid: fields.pzxid,
+    ctime: fields.ctime,
+    mtime: fields.mtime,
+    version: fields.version,
+    aversion: fields.aversion,
+    creates: fields.creates,
+    children: 0,
+    owner: fields.owner,
+    isContainer: fields.isContainer,
+    ttlMillis: fields.ttlMillis,
+    acl,
+    dataBytes: 0,
+    loadedData: null,
+  };
+}
+
+/** Estimated bytes of a node in V8. */
+export function heapBytesOf({ key, acl, loadedData }: Znode): number {
+  const aclBytes = acl === openAcl ? 0 : 300 + 100 * acl.entries.length + 2 * acl.bytes.length;
+  return 500 + 3 * key.length + aclBytes + (loadedData?.length ?? 0);
+}
+
+const rowWriter = {
+  write(writer: ByteWriter, node: Znode): void {
+    const { acl, dataBytes, loadedData } = node;
+    writer.u8(flagsOf(node));
+    writer.u32(dataBytes);
+    writer.u32(acl.bytes.length);
+    writer.u64(node.czxid);
+    writer.u64(node.mzxid);
+    writer.u64(node.pzxid);
+    writer.u64(node.ctime);
+    writer.u64(node.mtime);
+    writer.u32(node.version >>> 0);
+    writer.u32(node.aversion >>> 0);
+    writer.u32(node.creates >>> 0);
+    writer.u32(node.children);
+    if (node.owner !== 0) writer.i64(node.owner);
+    if (node.ttlMillis > 0) writer.u64(node.ttlMillis);
+    if (acl !== openAcl && acl.bytes.length <= inlineBytesMax) writer.raw(acl.bytes);
+    if (loadedData && dataBytes <= inlineBytesMax) writer.raw(loadedData);
+  },
+};
+
+function flagsOf({ loadedData, owner, isContainer, ttlMillis, acl }: Znode): number {
+  return (
+    (loadedData === null ? 0 : flag.hasData) |
+    (owner === 0 ? 0 : flag.isEphemeral) |
+    (isContainer ? flag.isContainer : 0) |
+    (ttlMillis > 0 ? flag.hasTtl : 0) |
+    (acl === openAcl ? flag.hasOpenAcl : 0)
+  );
+}
+
+function totals(key: ByteText, flags: number, dataBytes: number, aclBytes: number): Totals {
+  const pathBytes = Math.max(key.length - 1, 1);
+  const ephemerals = flags & flag.isEphemeral ? 1 : 0;
+  // The rows of its session and of its deadline repeat its path.
+  const paths = 1 + ephemerals + (flags & (flag.isContainer | flag.hasTtl) ? 2 : 0);
+  const bytes = nodeCost + paths * pathBytes + dataBytes + aclBytes;
+  return { count: 1, ephemerals, pathBytes, dataBytes, bytes };
+}
+
+function encoded(entries: readonly AclEntry[]): Acl {
+  return { entries, bytes: new Uint8Array(encodeRow(aclFormat, entries)) };
+}
+
+function decoded(bytes: Uint8Array): Acl {
+  return { entries: decodeRow(aclFormat, bytes), bytes };
+}
