@@ -106,6 +106,11 @@ export class Meters {
   /** Of messages between servers, without framing and encryption. */
   peerBytesSent = 0;
   peerBytesReceived = 0;
+  /** Length of the files that are kept only for their stream records. */
+  archiveBytes = 0;
+  /** Bytes that the cleaner of these files has written, and bytes that it has deleted. */
+  cleanerCopiedBytes = 0;
+  cleanerFreedBytes = 0;
   /** Undefined: traces are off. */
   readonly tracer: Tracer | undefined;
   readonly #clock: Pick<Clock, 'monotonicMillis'>;

@@ -73,6 +73,7 @@ import { Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
 import type { SeqRange } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
+import { RetainedRecords } from './streams/retained-records.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
 import { firstVersion } from './versions.js';
@@ -326,6 +327,11 @@ export class Machine {
   /** Begins to check which of these ranges of the log, in ascending order, contain kept records. */
   countRecords(ranges: readonly EntryRange[]): RetainedRanges {
     return new RetainedRanges(this.#parts.streams.all(), ranges);
+  }
+
+  /** The kept records as they are now, whatever is applied later. */
+  retainedRecords(): RetainedRecords {
+    return new RetainedRecords(this.#parts.streams.frozenStreams(), this.#appliedIndex);
   }
 
   /** Estimates the memory that the state takes, now and after later changes. */

@@ -125,7 +125,7 @@ export class MemoryCluster implements ClientDialer {
     this.#reader = new RecordReader({
       machine: this.machine,
       core: { entriesInMemory: (first, last) => this.#entries(first, last) },
-      store: { read: () => assert.unreachable('all of the log is in memory') },
+      store: { readRecords: () => assert.unreachable('all of the log is in memory') },
     });
     const value = { machine: this.machine, records: this.#reader };
     this.#changes = new StreamChanges({ clock, serving: () => ({ ok: true, value }) });

@@ -38,9 +38,9 @@ test('a part is empty when none of many streams keeps a record in it', () => {
   for (const name of names) {
     for (const { index } of machine.locate(name, 1, 9999)) held.add(Math.floor((index - 1) / 10));
   }
-  const expected = ranges.filter((_, i) => !held.has(i));
-  assert.ok(expected.length > 5 && held.size > 5);
-  assert.equal(retainedRanges.empty, expected);
+  const expected = ranges.filter((_, i) => held.has(i));
+  assert.ok(ranges.length - expected.length > 5 && held.size > 5);
+  assert.equal(ranges.filter(retainedRanges.holdsRecords()), expected);
 });
 
 test('what is appended and trimmed meanwhile changes nothing that was found', () => {
@@ -53,7 +53,21 @@ test('what is appended and trimmed meanwhile changes nothing that was found', ()
   bench.append('new', 1);
   bench.append('stream 0', 1);
   while (!retainedRanges.look(1));
-  assert.equal(retainedRanges.empty, [], 'two of the streams keep records everywhere');
+  assert.ok(
+    parts(40).every(retainedRanges.holdsRecords()),
+    'two of the streams keep records everywhere',
+  );
+});
+
+test('a merged file may hold records, although it begins like a part that was empty', () => {
+  const bench = new Bench();
+  while (bench.machine.appliedIndex < 15) bench.put('k', 'v');
+  bench.append('s', 1);
+  const retainedRanges = bench.machine.countRecords(parts(20));
+  retainedRanges.look(10);
+  const holdsRecords = retainedRanges.holdsRecords();
+  assert.is(holdsRecords({ first: 1, last: 10 }), false);
+  assert.is(holdsRecords({ first: 1, last: 16 }), true);
 });
 
 test('nothing is looked at when there is nothing to find out', () => {

@@ -65,15 +65,6 @@ export const compactionMutants: readonly Mutant[] = [
     why: 'entries are read that were cut by a batch nobody can read',
   },
   {
-    name: 'records-between-two-bases-not-sent',
-    traps: [],
-    file: 'src/storage/log/log-cleaner.ts',
-    from: '    if (base.index > this.#base.index) this.#base = base;\n',
-    to: '',
-    killer: { file: 'storage/compaction.test.ts', test: 'what is behind a base is told' },
-    why: 'a joining server lacks records for ever, and nobody learns of it',
-  },
-  {
     name: 'vote-lost-with-the-log',
     traps: [30],
     file: 'src/storage/snapshots/installing.ts',

@@ -112,9 +112,9 @@ export const transferMutants: readonly Mutant[] = [
   {
     name: 'one-bad-record-takes-others-along',
     traps: [],
-    file: 'src/replica/snapshot/transfer-reader.ts',
-    from: '    this.#skippedTo = first;\n',
-    to: '    this.#skippedTo = last;\n',
+    file: 'src/replica/snapshot/retained-entry-reader.ts',
+    from: 'this.#pending.splice(0, taken);',
+    to: 'this.#pending.splice(0, error === null ? taken : indexes.length);',
     killer: { file: deliveriesTest, test: 'damaged entries are skipped' },
     why: 'for one damaged record a joining server lacks thousands',
   },

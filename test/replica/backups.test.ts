@@ -5,8 +5,6 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RetainedRanges } from '../../src/machine/streams/retained-ranges.js';
-import type { CoreStatus } from '../../src/raft/core.js';
 import type { Outcome } from '../../src/replica/api.js';
 import { Backups, type BackupsDeps } from '../../src/replica/snapshot/backups.js';
 import { decodeTransfer } from '../../src/wire/peer/transfer-codec.js';
@@ -40,26 +38,8 @@ class Stage {
       clock,
       log: new CollectedLog(),
       hasSpace: () => this.hasSpace,
-      core: { status: () => ({ baseIndex: last }) as CoreStatus },
-      machine: {
-        appliedIndex: last,
-        countRecords: (ranges) => {
-          const holds = ({ first, last: end }: { first: number; last: number }): boolean =>
-            [...source.recorded].some((at) => at >= first && at <= end);
-          const empty = ranges.filter((range) => !holds(range));
-          return { look: () => true, empty } as unknown as RetainedRanges;
-        },
-      },
-      store: {
-        archived: () => source.archived(),
-        read: (first, end, bytesMax, done) => {
-          clock.afterTurn(() => {
-            const read = source.read(first, end, bytesMax);
-            if ('code' in read) done(read, []);
-            else done(null, read);
-          });
-        },
-      },
+      machine: source,
+      store: source.store(clock),
       snapshotter: {
         want: (done) => {
           const written = (): void => done(this.fault);
@@ -114,6 +94,8 @@ test('entries with records arrive, then the file, and each frame may be asked fo
   const { source } = stage;
   assert.is(code(stage.ask(7, null)), 'ok');
   assert.ok(stage.backups.isHolding);
+  // Trimmed after the snapshot, which still has them.
+  source.recorded.clear();
   const goal = { index: last, fileBytes: source.file.length };
   const entries: number[] = [];
   let bytes = 0;

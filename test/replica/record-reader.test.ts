@@ -252,9 +252,9 @@ test('records far apart are read without what lies between them', () => {
   stage.forget();
   assert.is(stage.seqs({}).length, 50);
   assert.is(stage.entriesRead, 50);
-  // The last one is at hand still.
+  // They are at hand still.
   assert.is(stage.seqs({ backwards: true }).length, 50);
-  assert.is(stage.entriesRead, 99);
+  assert.is(stage.entriesRead, 50);
 });
 
 test('an entry that is read page by page is read from the disk once', () => {

@@ -61,12 +61,12 @@ export class RecordStage {
       machine: this.machine,
       core: { entriesInMemory: (first, last) => this.#inMemory(first, last) },
       store: {
-        read: (first, last, bytesMax, done) => {
+        readRecords: (indexes, bytesMax, done) => {
           this.reads += 1;
           this.clock.afterTurn(() => {
             this.meanwhile();
-            if (this.fault === null) done(null, this.#onDisk(first, last, bytesMax));
-            else done(this.fault, []);
+            if (this.fault === null) done(null, this.#onDisk(indexes, bytesMax));
+            else done(this.fault, [null]);
           });
         },
       },
@@ -140,18 +140,17 @@ export class RecordStage {
     return this.entries.slice(first - firstIndex, last - firstIndex + 1);
   }
 
-  #onDisk(first: number, last: number, bytesMax: number): readonly Entry[] {
+  #onDisk(indexes: readonly number[], bytesMax: number): readonly (Entry | null)[] {
     const given: Entry[] = [];
     let bytes = 0;
-    if (first < this.diskFrom) return [];
-    for (let index = first; index <= Math.min(last, this.diskTo); index++) {
+    for (const index of indexes) {
       const next = this.entries[index - firstIndex];
-      if (next === undefined) break;
+      if (next === undefined || index < this.diskFrom || index > this.diskTo) break;
       bytes += next.data.length;
       if (given.length > 0 && bytes > bytesMax) break;
       given.push(next);
     }
     this.entriesRead += given.length;
-    return given;
+    return given.length === 0 ? [null] : given;
   }
 }

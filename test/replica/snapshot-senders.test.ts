@@ -278,9 +278,17 @@ test('entries without records stay here', () => {
   }
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
-  const entries = follower.folder.complete?.entries ?? [];
-  assert.ok(entries.includes(4200) && entries.includes(10_000));
-  assert.ok(entries.length < 7000, `${entries.length} entries were sent`);
+  assert.equal(follower.folder.complete?.entries, [...source.recorded]);
+});
+
+test('entries are not skipped for an error that may pass', () => {
+  const world = new TransferWorld(new Source(last, 'state'));
+  const follower = world.follow(5);
+  world.source.damaged.add(40);
+  world.source.damageCode = 'EMFILE';
+  world.order(5);
+  world.run(3000, () => world.failed.length > 0);
+  assert.equal([world.failed, follower.arrived], [[5], 0]);
 });
 
 test('damaged entries are skipped with a warning, and all others come', () => {

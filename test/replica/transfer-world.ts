@@ -7,7 +7,6 @@
 
 import { createHash } from 'node:crypto';
 import { Rng } from '../../src/base/rng.js';
-import type { RetainedRanges } from '../../src/machine/streams/retained-ranges.js';
 import type { CoreStatus } from '../../src/raft/core.js';
 import type { Entry, Index, MemberId } from '../../src/raft/types.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
@@ -16,8 +15,9 @@ import {
   SnapshotSenders,
   type SnapshotSendersDeps,
 } from '../../src/replica/snapshot/snapshot-senders.js';
+import type { WantedRecords } from '../../src/replica/snapshot/transfer-reader.js';
 import type { DiskError, Done } from '../../src/storage/disk/disk.js';
-import type { IndexRange } from '../../src/storage/log/log-store.js';
+import type { LogStore, RecordsDone } from '../../src/storage/log/log-store.js';
 import type {
   IncomingSnapshot,
   SnapshotOffer,
@@ -52,6 +52,7 @@ export class Source {
   /** Indexes of entries with records that are kept. */
   readonly recorded = new Set<Index>();
   readonly damaged = new Set<Index>();
+  damageCode = 'DAMAGED';
   isGone = false;
   /** Of the machine. */
   version = 1;
@@ -79,30 +80,40 @@ export class Source {
     };
   }
 
-  /** Entries that are here below the base, in runs. */
-  archived(): readonly IndexRange[] {
-    const ranges: { first: Index; last: Index }[] = [];
-    for (const at of [...this.entries.keys()].sort((a, b) => a - b)) {
-      const newest = ranges.at(-1);
-      if (at > this.baseIndex) break;
-      if (newest?.last === at - 1) newest.last = at;
-      else ranges.push({ first: at, last: at });
-    }
-    return ranges;
+  /** The machine's view of the entries with records. */
+  retainedRecords(): WantedRecords {
+    const recorded = [...this.recorded].sort((a, b) => a - b);
+    return {
+      *entries({ first, last }) {
+        for (const index of recorded) {
+          if (index >= first && index <= last) yield { index, streams: ['s'] };
+        }
+      },
+    };
   }
 
-  read(first: Index, last: Index, bytesMax: number): DiskError | readonly Entry[] {
-    const found: Entry[] = [];
+  /** Its log, in which each entry is a batch of its own. */
+  store(clock: HandClock): Pick<LogStore, 'readRecords'> {
+    return {
+      readRecords: (indexes, bytesMax, done) => {
+        clock.afterTurn(() => this.#read(indexes, bytesMax, done));
+      },
+    };
+  }
+
+  #read(indexes: readonly Index[], bytesMax: number, done: RecordsDone): void {
+    const found: (Entry | null)[] = [];
     let bytes = 0;
-    for (let at = first; at <= last; at++) {
-      const one = this.entries.get(at);
-      if (one === undefined) break;
-      bytes += 40 + one.data.length;
-      if (found.length > 0 && bytes > bytesMax) break;
-      if (this.damaged.has(at)) return { code: 'DAMAGED', message: `entry ${at} is damaged` };
+    for (const at of indexes) {
+      const one = this.entries.get(at) ?? null;
+      bytes += 40 + (one?.data.length ?? 0);
+      if (found.length > 0 && (bytes > bytesMax || this.damaged.has(at))) break;
+      if (this.damaged.has(at)) {
+        return done({ code: this.damageCode, message: `entry ${at} is damaged` }, [null]);
+      }
       found.push(one);
     }
-    return found;
+    done(null, found);
   }
 }
 
@@ -241,14 +252,14 @@ export class TransferWorld {
       clock: this.clock,
       log: this.log,
       refs: new Refs(new Rng(this.sent.length + 1)),
-      store: this.#storeOf(source),
+      store: source.store(this.clock),
       snapshots: {
         openNewest: (done) => this.clock.afterTurn(() => this.#open(source, done)),
         validateNewest: () => {
           this.validated += 1;
         },
       },
-      machine: { countRecords: (ranges) => retainedRangesOf(source, ranges) },
+      machine: source,
       core: { status: () => this.#statusOf(source) },
       damageMet: (index) => {
         this.met.push(index);
@@ -265,19 +276,6 @@ export class TransferWorld {
       },
     });
     return this.snapshotSenders;
-  }
-
-  #storeOf(source: Source): SnapshotSendersDeps['store'] {
-    return {
-      archived: () => source.archived(),
-      read: (first, last, bytesMax, done) => {
-        this.clock.afterTurn(() => {
-          const found = source.read(first, last, bytesMax);
-          if ('code' in found) done(found, []);
-          else done(null, found);
-        });
-      },
-    };
   }
 
   #statusOf({ baseIndex, index }: Source): CoreStatus {
@@ -358,12 +356,4 @@ export class TransferWorld {
       },
     });
   }
-}
-
-function retainedRangesOf({ recorded }: Source, ranges: readonly IndexRange[]): RetainedRanges {
-  const isEmpty = ({ first, last }: IndexRange): boolean => {
-    for (let at = first; at <= last; at++) if (recorded.has(at)) return false;
-    return true;
-  };
-  return { look: () => true, empty: ranges.filter(isEmpty) } as unknown as RetainedRanges;
 }

@@ -254,7 +254,7 @@ test('a backup without some of its records is none, whatever its checksums say',
   };
   const to = path.join(folder, 'lacking.backup');
   const said = await error(saveBackup(to, from, { offer, parts: lacking() }, reported));
-  assert.match(said, /^DAMAGED: .*records of entries \d+ … \d+ are missing/);
+  assert.match(said, /^DAMAGED: .*records are missing, first in entry \d+/);
   assert.not.ok(fs.existsSync(to));
   await client.close();
   await server.stop();

@@ -147,14 +147,7 @@ class SmallRun {
     const { store } = this.#opened;
     const retainedRanges = this.#machine.countRecords(store.rangesUpTo(base.index));
     retainedRanges.look(Number.POSITIVE_INFINITY);
-    const empty = new Set(retainedRanges.empty.map(({ first }) => first));
-    await new Promise<void>((done) => {
-      store.compact(
-        base,
-        ({ first }) => !empty.has(first),
-        () => done(),
-      );
-    });
+    await new Promise((done) => store.compact(base, retainedRanges.holdsRecords(), done));
   }
 
   close(): Promise<void> {

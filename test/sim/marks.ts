@@ -83,6 +83,7 @@ export const markNames = [
   'log compacted',
   'started from a compacted log',
   'crash while compacting',
+  'log segments cleaned',
   'harmed state found',
   'snapshot of another installed',
   'watch went on after a loss',

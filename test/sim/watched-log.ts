@@ -22,10 +22,11 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
       });
     },
     read: (first, last, bytesMax, done) => store.read(first, last, bytesMax, done),
+    readRecords: (indexes, bytesMax, done) => store.readRecords(indexes, bytesMax, done),
     rangesUpTo: (baseIndex) => store.rangesUpTo(baseIndex),
     bytesAfter: (index) => store.bytesAfter(index),
     compact: (base, holdsRecords, done) => store.compact(base, holdsRecords, done),
-    archived: () => store.archived(),
+    archive: store.archive,
     watchSpace: (space) => {
       store.watchSpace((shortage) => {
         watcher.spaceChanged(shortage === null);

@@ -51,6 +51,7 @@ const markOfEvent: ReadonlyMap<string, Mark> = new Map([
   ['snapshot skipped', 'damaged snapshot skipped'],
   ['snapshot dropped', 'snapshot dropped'],
   ['log compacted', 'log compacted'],
+  ['log segments cleaned', 'log segments cleaned'],
 ]);
 
 /** Options of a run. */

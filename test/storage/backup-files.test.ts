@@ -214,7 +214,7 @@ test('a power cut while a folder is made leaves no server, or one that has all',
       const { store, recovered } = wal.open();
       assert.is(recovered.base.index, 1000);
       assert.is(recovered.origin.index, base.index);
-      assert.is(wal.read(store, 4, 20).length, 17, 'the records are there');
+      assert.is(wal.readRecords(store, 4, 20).length, 17, 'the records are there');
       let index = 0;
       new SnapshotFixture(after).files.load(
         () => countingSink,

@@ -59,15 +59,9 @@ function segments(fixture: WalFixture): string[] {
 
 /** Everything that can be read up to the log's end. */
 function readable(fixture: WalFixture, store: LogStore, last: Index): Index[] {
-  const found: Index[] = [];
-  let next = base.index + 1;
-  while (next <= last) {
-    const entries = fixture.read(store, next, last);
-    checkEntries(entries, next);
-    found.push(...entries.map(({ index }) => index));
-    next = (entries.at(-1)?.index ?? next) + 1;
-  }
-  return found;
+  const entries = fixture.readRecords(store, base.index + 1, last);
+  for (const entry of entries) checkEntries([entry], entry.index);
+  return entries.map(({ index }) => index);
 }
 
 function indexes(first: Index, last: Index): Index[] {
@@ -83,9 +77,9 @@ test('what no record needs is deleted, and the log opens from its base on', () =
   const after = segments(fixture);
   assert.is(freed, (before.length - after.length) * 8192);
   assert.ok(freed >= 5 * 8192, `${freed} bytes freed`);
-  const [kept] = store.archived();
-  assert.is(kept?.last, 150);
-  assert.equal(readable(fixture, store, 203), indexes(kept?.first ?? 0, 203));
+  const [kept = 0] = readable(fixture, store, 203);
+  assert.ok(kept > 125 && kept <= 151, `it begins at ${kept}`);
+  assert.equal(readable(fixture, store, 203), indexes(kept, 203));
   fixture.close(store);
 
   const again = fixture.open();
@@ -94,14 +88,15 @@ test('what no record needs is deleted, and the log opens from its base on', () =
   assert.is(recovered.base.index, 150);
   assert.equal(recovered.termRuns, [{ firstIndex: 151, term: 1 }]);
   assert.equal(recovered.hardState, { term: 1, vote: 2 });
-  assert.equal(readable(fixture, again.store, 203), indexes(kept?.first ?? 0, 203));
+  assert.equal(readable(fixture, again.store, 203), indexes(kept, 203));
   assert.equal(segments(fixture), after);
 });
 
-test('what is behind a base is told from the moment on at which the log is there', () => {
+test('records before the base can be read at any moment of a compaction', () => {
   const fixture = new WalFixture(new MemoryDisk(), options);
   const { store } = fixture.create();
   fill(fixture, store, 203);
+  const all = indexes(base.index + 1, 203);
   compact(fixture, store, 150, () => true);
   // Nothing can go: the base moves within a segment.
   for (const index of [151, 152]) {
@@ -109,17 +104,15 @@ test('what is behind a base is told from the moment on at which the log is there
       compact(fixture, store, index, () => true),
       0,
     );
-    assert.equal(store.archived(), [{ first: base.index + 1, last: index }]);
+    assert.equal(readable(fixture, store, 203), all);
   }
-  // While the manifest is written, others are sent what is there too.
+  // The first read runs while the manifest is written.
   store.compact(
     { ...base, index: 200, term: 1 },
     () => true,
     () => {},
   );
-  assert.equal(store.archived(), [{ first: base.index + 1, last: 200 }]);
-  fixture.settle();
-  assert.equal(store.archived(), [{ first: base.index + 1, last: 200 }]);
+  assert.equal(readable(fixture, store, 203), all);
 });
 
 test('segments with records stay as archive, are not read at a start, and go later', () => {
@@ -128,8 +121,9 @@ test('segments with records stay as archive, are not read at a start, and go lat
   fill(fixture, store, 203);
   const holds = ({ first, last }: IndexRange): boolean => first <= 60 && last >= 50;
   compact(fixture, store, 150, holds);
-  const [archived, live] = store.archived();
-  assert.ok(archived !== undefined && live !== undefined);
+  const files = store.rangesUpTo(150);
+  const archived = { first: files[0]?.first ?? 0, last: files.at(-1)?.last ?? 0 };
+  const live = { first: readable(fixture, store, 203).find((at) => at > archived.last) ?? 0 };
   assert.ok(archived.first <= 50 && archived.last >= 60 && archived.last < live.first);
   const all = [...indexes(archived.first, archived.last), ...indexes(live.first, 203)];
   assert.equal(readable(fixture, store, 203), all);
@@ -143,7 +137,10 @@ test('segments with records stay as archive, are not read at a start, and go lat
   bytes.fill(0xff);
   const again = fixture.open();
   const isFirst = archived.first;
-  assert.throws(() => fixture.read(again.store, isFirst, isFirst), /damaged at byte 512, entries/);
+  assert.throws(
+    () => fixture.readRecords(again.store, isFirst, isFirst),
+    /damaged at byte 512, entries/,
+  );
   fixture.close(again.store);
   bytes.set(good);
 
@@ -151,8 +148,7 @@ test('segments with records stay as archive, are not read at a start, and go lat
   assert.equal(readable(fixture, third.store, 203), all);
   // Trimmed meanwhile: the same base, and less of an archive.
   assert.ok(compact(fixture, third.store, 150, () => false) > 0);
-  assert.equal(third.store.archived(), [live]);
-  assert.equal(fixture.read(third.store, isFirst, isFirst), []);
+  assert.equal(readable(fixture, third.store, 203), indexes(live.first, 203));
 });
 
 test('a segment with a bad header is not believed, one with a bad batch up to there', () => {
@@ -172,12 +168,12 @@ test('a segment with a bad header is not believed, one with a bad batch up to th
   const inPayload = damage(1536 + 700);
   const opened = inPayload.open();
   assert.throws(() => readable(inPayload, opened.store, 203), /000002.wal: damaged at byte 1536/);
-  assert.equal(inPayload.read(opened.store, first, first + 1).length, 2);
+  assert.equal(inPayload.readRecords(opened.store, first, first + 1).length, 2);
   const inHeader = damage(1536 + 20);
   const other = inHeader.open();
   const message = new RegExp(`000002.wal: damaged at byte 1536, entries ${first} … ${last}`);
-  assert.throws(() => inHeader.read(other.store, first, first), message);
-  assert.is(inHeader.read(other.store, last + 1, last + 1).length, 1);
+  assert.throws(() => inHeader.readRecords(other.store, first, first), message);
+  assert.is(inHeader.readRecords(other.store, last + 1, last + 1).length, 1);
 });
 
 test('a read that is under way while its segment goes finds what is true then', () => {
@@ -186,8 +182,8 @@ test('a read that is under way while its segment goes finds what is true then', 
   fill(fixture, store, 203);
   const found: (string | number)[] = [];
   for (const index of [20, 100, 180]) {
-    store.read(index, index, 1, (error, entries) => {
-      found.push(error?.code ?? entries.length);
+    store.readRecords([index], 1, (error, [entry]) => {
+      found.push(error?.code ?? (entry === null ? 0 : 1));
     });
   }
   // What was begun last ends first: the reads meet files that are gone.

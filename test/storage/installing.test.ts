@@ -25,23 +25,18 @@ const newer = leaderSnapshot(230);
 /** What can be read of a log, as `first … last of term`. */
 function reported({ wal }: Follower, { store, recovered }: OpenedWal): string {
   const parts: string[] = [];
-  let next = 4;
   let [first, last, term] = [0, 0, 0];
   const end = (): void => {
     if (last > 0) parts.push(`${first}…${last} of ${term}`);
   };
-  while (next <= recovered.lastIndex) {
-    const entries = wal.read(store, next, recovered.lastIndex);
-    checkEntries(entries, next);
-    for (const entry of entries) {
-      if (entry.index !== last + 1 || entry.term !== term) {
-        end();
-        first = entry.index;
-      }
-      last = entry.index;
-      term = entry.term;
+  for (const entry of wal.readRecords(store, 4, recovered.lastIndex)) {
+    checkEntries([entry], entry.index);
+    if (entry.index !== last + 1 || entry.term !== term) {
+      end();
+      first = entry.index;
     }
-    next = (entries.at(-1)?.index ?? next) + 1;
+    last = entry.index;
+    term = entry.term;
   }
   end();
   const { hardState, base } = recovered;
@@ -97,10 +92,7 @@ test('a snapshot replaces a log that does not have its last entry; the vote stay
   assert.is(newestSnapshot(disk), 200);
   assert.equal(names(disk, 'data/incoming'), [], 'nothing is left of the transfer');
   const log = follower.open();
-  assert.equal(log.store.archived(), [
-    { first: 4, last: 139 },
-    { first: 150, last: 200 },
-  ]);
+  assert.equal(follower.wal.read(log.store, 150, 200), [], 'the archive is not replicated');
   assert.equal(log.recovered.termRuns, []);
   const entries = commands(201, 210, 5, 20);
   log.store.append({ truncateFrom: null, hardState: null, entries }, () => {});

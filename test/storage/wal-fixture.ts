@@ -192,6 +192,23 @@ export class WalFixture {
     return result;
   }
 
+  /** Reads those of the entries `first` … `last` that the log or its archive has, or throws. */
+  readRecords(store: LogStore, first: number, last: number): readonly Entry[] {
+    const found: Entry[] = [];
+    let left = Array.from({ length: last - first + 1 }, (_, i) => first + i);
+    while (left.length > 0) {
+      const before = left.length;
+      store.readRecords(left, 1e9, (error, entries) => {
+        if (error !== null) throw new Error(error.message);
+        found.push(...entries.filter((entry) => entry !== null));
+        left = left.slice(entries.length);
+      });
+      this.settle();
+      if (left.length === before) throw new Error('the read never ended');
+    }
+    return found;
+  }
+
   /** Stops the log in order. */
   close(store: LogStore): void {
     let isClosed = false;

@@ -130,6 +130,11 @@ function addWork(page: Exposition, { meters }: MetricValues): void {
     meters.failedProposals,
   );
   page.histogram('quorate_log_sync_duration_seconds', 'Time of a write to the log', meters.syncs);
+  page.gauge('quorate_log_archive_bytes', 'Old log files with stream records', meters.archiveBytes);
+  page.counter('quorate_log_cleaner_bytes_total', 'Bytes that the cleaner copied and deleted', [
+    [{ action: 'copied' }, meters.cleanerCopiedBytes],
+    [{ action: 'deleted' }, meters.cleanerFreedBytes],
+  ]);
   page.histogram('quorate_apply_duration_seconds', 'Time to apply a batch', meters.applies);
   page.counter('quorate_peer_bytes_total', 'Bytes of messages between servers', [
     [{ direction: 'received' }, meters.peerBytesReceived],

@@ -308,7 +308,7 @@ export class OffsetIndex {
 }
 
 /** Finds the last of `count` ascending values that is at most `wanted`; 0 when none is. */
-function lastAtMost(count: number, valueAt: (i: number) => number, wanted: number): number {
+export function lastAtMost(count: number, valueAt: (i: number) => number, wanted: number): number {
   let low = 0;
   let high = count - 1;
   while (low < high) {

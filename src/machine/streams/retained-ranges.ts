@@ -35,9 +35,11 @@ export class RetainedRanges {
     return false;
   }
 
-  /** The ranges without any record. Only valid after all streams are checked. */
-  get empty(): readonly EntryRange[] {
-    return this.#empty;
+  /** Returns a test whether a range may contain a record. Only valid after all streams are checked.
+   * Any range that was not checked may: the cleaner merges files meanwhile. */
+  holdsRecords(): (range: EntryRange) => boolean {
+    const empty = new Map(this.#empty.map(({ first, last }) => [first, last]));
+    return ({ first, last }) => empty.get(first) !== last;
   }
 
   #visit(stream: Stream): void {

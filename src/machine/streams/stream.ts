@@ -196,6 +196,11 @@ export class Stream {
     return this.#runs.holdsWithin(first, last);
   }
 
+  /** See `TimeIndex.bytesBefore`. */
+  bytesBefore(seq: number): number {
+    return this.#marks.bytesBefore(seq, this.nextSeq);
+  }
+
   /** See `TimeIndex.intervalAt`, limited to kept records. Null: there is none. */
   intervalAt(timeMillis: number, fromSeq: number): Interval | null {
     const found = this.#marks.intervalAt(timeMillis, fromSeq);

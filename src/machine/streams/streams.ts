@@ -241,9 +241,13 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   }
 
   /** Shares the tree, and each stream until it changes. */
-  freeze(): FrozenPart {
+  frozenStreams(): StreamTree {
     this.#epoch += 1;
-    return { rows: rowsOf(this.#timeCheckpoints.freeze(), this.#inOrder.clone()) };
+    return this.#inOrder.clone();
+  }
+
+  freeze(): FrozenPart {
+    return { rows: rowsOf(this.#timeCheckpoints.freeze(), this.frozenStreams()) };
   }
 
   /** Streams come by ascending name, each followed by its other rows. */

@@ -13,6 +13,7 @@
  */
 
 import { StateRowError, type StreamRow, type TimeIndexRow } from '../snapshot/state-rows.js';
+import { lastAtMost } from './offset-index.js';
 
 /** Longest interval, milliseconds: an entry this much younger than the mark begins the next one. */
 export const intervalMillis = 1000;
@@ -153,6 +154,23 @@ export class TimeIndex {
       }
     }
     return null;
+  }
+
+  /** Estimates the bytes of all records before `seq`, a kept record or `nextSeq`. Within an
+   * interval, all records count as equally long. */
+  bytesBefore(seq: number, nextSeq: number): number {
+    if (seq === nextSeq) return this.#totalBytes;
+    const chunks = this.#chunks;
+    const at = lastAtMost(chunks.length, (i) => (chunks[i] as Chunk).baseSeq, seq);
+    const chunk = chunks[at] as Chunk;
+    const row = lastAtMost(chunk.count, (i) => seqAt(chunk, i), seq);
+    const next = { chunk: at, row };
+    this.#advance(next);
+    const behind = this.#chunkAt(next);
+    const [fromSeq, fromBytes] = [seqAt(chunk, row), bytesAt(chunk, row)];
+    const toSeq = behind === null ? nextSeq : seqAt(behind, next.row);
+    const toBytes = behind === null ? this.#totalBytes : bytesAt(behind, next.row);
+    return fromBytes + Math.floor(((toBytes - fromBytes) * (seq - fromSeq)) / (toSeq - fromSeq));
   }
 
   /** Bytes of all records ever appended. */

@@ -11,11 +11,11 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPlace } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
-import type { Entry } from '../../raft/types.js';
+import type { Entry, Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { ReadRange, StreamRecord } from '../../wire/client/client-messages.js';
-import { type RecordsOfCommand, recordsIn } from '../../wire/log/command-codec.js';
+import { recordsIn } from '../../wire/log/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
 
 /** The most records in one answer. */
@@ -28,13 +28,7 @@ const answerBytesMax = 2 * 1024 * 1024;
 const readBytesMax = 1024 * 1024;
 
 /** The most log entries per read: some milliseconds of work. */
-const spanEntriesMax = 4096;
-
-/** Entries of the first read backwards: few, because a read that is cut short lacks the end. */
-const spanEntriesFirst = 64;
-
-/** Records further apart in the log than this are read separately. */
-const gapEntriesMax = 32;
+const readEntriesMax = 1024;
 
 /** The place of a record, with the name of its stream. */
 export interface StreamPlace extends RecordPlace {
@@ -53,8 +47,6 @@ interface Job {
   bytes: number;
   /** The next record does not fit into the answer. */
   isFull: boolean;
-  /** How many log entries to read at once. */
-  spanEntries: number;
   readonly answer: Answer;
 }
 
@@ -63,7 +55,7 @@ export class RecordReader {
   readonly #source: RecordSource;
   /** The last entries read from disk. A client that reads page by page often continues within an
    * entry of many records: without this, each page would read and check that entry again. */
-  #lastRead: readonly Entry[] = [];
+  #lastRead: ReadonlyMap<Index, Entry> = new Map();
 
   constructor(source: RecordSource) {
     this.#source = source;
@@ -82,7 +74,7 @@ export class RecordReader {
    * answer. */
   readPlaces(places: readonly StreamPlace[], answer: Answer): void {
     const streamAt = (at: number): string => (places[at] as StreamPlace).stream;
-    this.#begin({ streamAt, places, answer }, { backwards: false, bytesMax: 0 });
+    this.#begin({ streamAt, places, answer }, { bytesMax: 0 });
   }
 
   #readFrom(
@@ -115,7 +107,7 @@ export class RecordReader {
 
   #begin(
     { streamAt, places, answer }: Pick<Job, 'streamAt' | 'places' | 'answer'>,
-    { backwards, bytesMax }: Pick<ReadRange, 'backwards' | 'bytesMax'>,
+    { bytesMax }: Pick<ReadRange, 'bytesMax'>,
   ): void {
     this.#fill({
       streamAt,
@@ -124,80 +116,61 @@ export class RecordReader {
       records: [],
       bytes: 0,
       isFull: false,
-      spanEntries: backwards ? spanEntriesFirst : spanEntriesMax,
       answer,
     });
   }
 
   #fill(job: Job): void {
+    const { core } = this.#source;
     while (!job.isFull && job.records.length < job.places.length) {
-      const { first, last } = nextInterval(job);
-      const entries = this.#source.core.entriesInMemory(first, last) ?? this.#readBefore(job);
-      if (entries === null) return this.#fillFromDisk(job, first, last);
-      take(job, entries);
+      const { index } = job.places[job.records.length] as RecordPlace;
+      const entry = core.entriesInMemory(index, index)?.[0] ?? this.#lastRead.get(index);
+      if (entry === undefined) return this.#fillFromDisk(job);
+      if (!take(job, entry)) return this.#fail(job, null);
     }
     job.answer({ ok: true, value: job.records });
   }
 
-  /** The last entries read from disk, if they contain the next record. They never change. */
-  #readBefore({ places, records }: Job): readonly Entry[] | null {
-    const { index } = places[records.length] as RecordPlace;
-    const entries = this.#lastRead;
-    const first = entries[0]?.index ?? Number.POSITIVE_INFINITY;
-    return index >= first && index < first + entries.length ? entries : null;
+  #fillFromDisk(job: Job): void {
+    this.#source.store.readRecords(nextIndexes(job), readBytesMax, (error, entries) => {
+      if (error !== null || entries[0] === null) return this.#fail(job, error);
+      const found = entries.filter((entry) => entry !== null);
+      this.#lastRead = new Map(found.map((entry) => [entry.index, entry]));
+      this.#fill(job);
+    });
   }
 
-  #fillFromDisk(job: Job, first: number, last: number): void {
-    this.#source.store.read(first, last, readBytesMax, (error, entries) => {
-      const before = job.records.length;
-      if (error === null) {
-        take(job, entries);
-        this.#lastRead = entries;
-      }
-      const isStuck = job.records.length === before && !job.isFull;
-      if (error !== null || (isStuck && first === last)) {
-        const place = job.places[before] as RecordPlace;
-        const errorInfo = missingError(this.#source, job.streamAt(before), place, error);
-        return job.answer({ ok: false, error: errorInfo });
-      }
-      // A read backwards that was cut short (by size, or because the newest entries are not on this
-      // disk yet) lacks the next record: read fewer entries.
-      if (isStuck) job.spanEntries = Math.max(1, Math.floor((last - first + 1) / 4));
-      else job.spanEntries = Math.min(spanEntriesMax, job.spanEntries * 2);
-      this.#fill(job);
+  /** Answers that the next record cannot be read. */
+  #fail({ places, records, streamAt, answer }: Job, error: DiskError | null): void {
+    const place = places[records.length] as RecordPlace;
+    answer({
+      ok: false,
+      error: missingError(this.#source, streamAt(records.length), place, error),
     });
   }
 }
 
-/** The log entries to read next: those of the next records, as long as they are close together. */
-function nextInterval(job: Job): { readonly first: number; readonly last: number } {
-  const { places, spanEntries } = job;
-  const from = (places[job.records.length] as RecordPlace).index;
-  let to = from;
-  for (let at = job.records.length + 1; at < places.length; at++) {
+/** The log entries of the next records. */
+function nextIndexes({ places, records }: Job): readonly Index[] {
+  const indexes: Index[] = [];
+  for (let at = records.length; at < places.length && indexes.length < readEntriesMax; at++) {
     const { index } = places[at] as RecordPlace;
-    const isFar = Math.abs(index - to) > gapEntriesMax || Math.abs(index - from) >= spanEntries;
-    if (isFar) break;
-    to = index;
+    if (index !== indexes.at(-1)) indexes.push(index);
   }
-  return { first: Math.min(from, to), last: Math.max(from, to) };
+  return indexes;
 }
 
-/** Takes the next records that are in these entries, which have consecutive indexes. */
-function take(job: Job, entries: readonly Entry[]): void {
-  const firstIndex = entries[0]?.index ?? 0;
-  let open: { readonly entry: Entry; readonly find: RecordsOfCommand } | undefined;
+/** Takes the next records that are in this entry. @returns false if the cleaner has removed one. */
+function take(job: Job, { index, term, timeMillis, data: command }: Entry): boolean {
+  const find = recordsIn(command);
   for (;;) {
     const place = job.places[job.records.length];
-    const entry = place === undefined ? undefined : entries[place.index - firstIndex];
-    if (place === undefined || entry === undefined) return;
-    if (open?.entry !== entry) open = { entry, find: recordsIn(entry.data) };
-    const { data, key } = open.find(job.streamAt(job.records.length), place.offset);
-    if (job.records.length > 0 && job.bytes + data.length > job.bytesMax) {
-      job.isFull = true;
-      return;
-    }
-    const { index, term, timeMillis } = entry;
+    if (place?.index !== index) return true;
+    const found = find(job.streamAt(job.records.length), place.offset);
+    if (found === null) return false;
+    const { data, key } = found;
+    job.isFull = job.records.length > 0 && job.bytes + data.length > job.bytesMax;
+    if (job.isFull) return true;
     const record = { seq: place.seq, index, term, timeMillis, data };
     job.records.push(key === undefined ? record : { ...record, key });
     job.bytes += data.length;
@@ -208,7 +181,7 @@ function take(job: Job, entries: readonly Entry[]): void {
 export interface RecordSource {
   readonly machine: Pick<Machine, 'stream' | 'locate' | 'locateKey' | 'timeInterval'>;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
-  readonly store: Pick<LogStore, 'read'>;
+  readonly store: Pick<LogStore, 'readRecords'>;
 }
 
 /** The ends of a stream, and where in it a read begins. */
@@ -315,9 +288,8 @@ class TimeSearch {
   }
 
   #readFromDisk(place: RecordPlace): void {
-    this.#source.store.read(place.index, place.index, 1, (error, entries) => {
-      const [entry] = entries;
-      if (error === null && entry !== undefined) this.#seen(place.seq, entry);
+    this.#source.store.readRecords([place.index], 1, (error, [entry = null]) => {
+      if (entry !== null) this.#seen(place.seq, entry);
       else {
         const errorInfo = missingError(this.#source, this.#stream, place, error);
         // The record was trimmed during the read: continue behind it.

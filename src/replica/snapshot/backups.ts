@@ -5,25 +5,17 @@
  * in advance.
  *
  * Invariant: while a backup is in progress, the log drops nothing (compactor.ts), so every record
- * in the snapshot can be read. The ranges with records are found before the snapshot is made: a
- * range that was empty then is empty in the snapshot.
+ * in the snapshot can be read. The view of the kept records is taken before the snapshot is made:
+ * an entry that had none then has none in the snapshot.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type { Machine } from '../../machine/machine.js';
-import type { Index } from '../../raft/types.js';
-import type { IndexRange } from '../../storage/log/log-store.js';
 import type { SnapshotSource, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import { goalOf, isAllThere, type TransferPlace } from '../../wire/peer/transfer-position.js';
 import type { BackupAsked, Outcome } from '../api.js';
 import type { Snapshotter } from './snapshotter.js';
-import {
-  findRecords,
-  partsThere,
-  TransferReader,
-  type TransferSources,
-} from './transfer-reader.js';
+import { TransferReader, type TransferSources, type WantedRecords } from './transfer-reader.js';
 
 /** Length of a frame, bytes. Making one takes a few milliseconds of the event loop. */
 const frameBytes = 1024 * 1024;
@@ -42,7 +34,6 @@ const patienceMillis = 300;
 const retryAfterMillis = 100;
 
 export interface BackupsDeps extends TransferSources {
-  readonly machine: Pick<Machine, 'countRecords' | 'appliedIndex'>;
   readonly snapshots: Pick<SnapshotStore, 'openNewest'>;
   readonly snapshotter: Pick<Snapshotter, 'want'>;
   /** False while the disk is full. */
@@ -58,8 +49,8 @@ interface Backup {
   endsAt: number;
   /** Null while the snapshot is being made. */
   source: SnapshotSource | null;
-  /** The ranges of the log that hold records. */
-  wanted: readonly IndexRange[];
+  /** The records that were kept when it began, and all later entries. */
+  readonly wanted: WantedRecords;
   /** A reader that continues at `place`. */
   reading: { readonly reader: TransferReader; readonly place: TransferPlace } | null;
   isBusy: boolean;
@@ -119,28 +110,23 @@ export class Backups {
     const now = this.#now;
     const waiting = [{ answer, since: now }];
     const endsAt = now + idleMillisMax;
-    const begun = { key, endsAt, source: null, wanted: [], reading: null, isBusy: false, waiting };
+    const wanted = machine.retainedRecords();
+    const begun = { key, endsAt, source: null, wanted, reading: null, isBusy: false, waiting };
     const backup: Backup = begun;
     this.#backups.set(key, backup);
-    const looked = machine.appliedIndex;
-    findRecords(partsThere(this.#deps, looked), 0, this.#deps, (ranges) => {
-      if (!this.#isOpen(backup)) return;
-      snapshotter.want((fault) => {
-        if (fault !== null) this.#end(backup, failed(fault));
-        else if (this.#isOpen(backup)) this.#open(backup, looked, ranges);
-      });
+    snapshotter.want((fault) => {
+      if (fault !== null) this.#end(backup, failed(fault));
+      else if (this.#isOpen(backup)) this.#open(backup);
     });
   }
 
-  #open(backup: Backup, looked: Index, ranges: readonly IndexRange[]): void {
+  #open(backup: Backup): void {
     this.#deps.snapshots.openNewest((error, source) => {
       if (!this.#isOpen(backup)) return source?.close();
       if (source === null) {
         return this.#end(backup, failed(error?.message ?? 'there is no good snapshot'));
       }
       const { index } = source.header.base;
-      // Newer entries were not searched for records, so all of them are sent.
-      backup.wanted = index > looked ? [...ranges, { first: looked + 1, last: index }] : ranges;
       backup.source = source;
       this.#deps.log.info({ index, fileBytes: source.fileBytes }, 'a client started a backup');
       for (const { answer } of backup.waiting.splice(0)) answer(offerOf(backup.key, source));

@@ -17,7 +17,7 @@ import type { Machine } from '../../machine/machine.js';
 import type { RetainedRanges } from '../../machine/streams/retained-ranges.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase } from '../../raft/types.js';
-import type { IndexRange, LogStore } from '../../storage/log/log-store.js';
+import type { LogStore } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 
 /** Entries are kept for followers that were heard within this time, milliseconds. A machine that
@@ -46,6 +46,8 @@ export interface CompactorDeps {
   readonly log: Log;
   /** The core's log begins after `base` from now on. */
   readonly taken: (base: LogBase) => void;
+  /** The log was compacted, or its archive was checked. */
+  readonly compacted?: () => void;
   /** The lowest index of the snapshots that are being sent. The log after it is kept whatever its
    * length, or they would be sent in vain. @default there are none */
   readonly keepAfter?: () => Index;
@@ -141,11 +143,9 @@ export class Compactor {
       this.#bases = this.#bases.filter(({ index }) => index >= base.index);
       this.#deps.taken(base);
     }
-    // Closed files never change, so the first entry identifies a file.
-    const empty = new Set(retainedRanges.empty.map(({ first }) => first));
-    const holdsRecords = ({ first }: IndexRange): boolean => !empty.has(first);
-    store.compact(base, holdsRecords, (freedBytes) => {
+    store.compact(base, retainedRanges.holdsRecords(), (freedBytes) => {
       this.#work = null;
+      this.#deps.compacted?.();
       if (isFurther || freedBytes > 0)
         log.debug({ index: base.index, freedBytes }, 'log compacted');
     });

@@ -19,6 +19,7 @@ import type { DataFolder } from '../data-folder.js';
 import { DamagedLeader, type DamagedLeaderDeps, ScrubReport } from '../health/scrub-report.js';
 import { Backups } from './backups.js';
 import { Compactor } from './compactor.js';
+import { SegmentCleaner } from './segment-cleaner.js';
 import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';
 import { Snapshotter } from './snapshotter.js';
@@ -74,6 +75,7 @@ export class MemberSnapshots {
   readonly scrub: ScrubReport;
   readonly #deps: MemberSnapshotsDeps;
   readonly #compactor: Compactor | null;
+  readonly #cleaner: SegmentCleaner;
   readonly #damagedLeader: DamagedLeader;
   #isStopped = false;
   /** A newer state replaces that of this member, so no last snapshot is written. */
@@ -115,7 +117,9 @@ export class MemberSnapshots {
       taken: (taken: LogBase) => driver.snapshotTaken(taken),
       keepAfter: () => this.snapshotSenders.keepAfter(),
       isHeld: () => this.backups.isHolding,
+      compacted: () => this.#cleaner.wake(),
     };
+    this.#cleaner = new SegmentCleaner({ ...keeping, damageMet });
     this.#compactor =
       laggardBytesMax === null
         ? null
@@ -155,6 +159,7 @@ export class MemberSnapshots {
     this.backups.stop(error);
     this.scrub.stop();
     this.#compactor?.stop();
+    this.#cleaner.stop();
     this.snapshotSenders.stop();
   }
 

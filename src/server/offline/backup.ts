@@ -20,8 +20,6 @@ import { NodeDisk } from '../../storage/disk/node-disk.js';
 import type { BackupAbout } from '../../storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../../storage/offline/backup-reader.js';
 import { type BackupWriter, beginBackup } from '../../storage/offline/backup-writer.js';
-import type { SegmentRange } from '../../storage/segments/segment-index.js';
-import { addRange } from '../../storage/snapshots/foreign-segments.js';
 import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
@@ -133,11 +131,11 @@ export async function readWhole(
     const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
     throw new QuorateError('BAD_REQUEST', `${file} is a folder: ${todo}`);
   }
-  const there: SegmentRange[] = [];
+  const there: Runs = { firsts: [], lasts: [] };
   let machine: Machine | null = null;
   const sink = {
     entries: (entries: readonly Entry[], done: Done): void => {
-      for (const { index } of entries) addRange(there, { segmentId: 0, first: index, last: index });
+      for (const { index } of entries) addToRuns(there, index);
       done(null);
     },
     state: (header: SnapshotHeader): SnapshotSink | string => {
@@ -158,35 +156,37 @@ export async function readWhole(
   });
   const state = machine as Machine | null;
   if (state === null) throw new QuorateError('DAMAGED', `${file}: a backup without a state`);
-  const missing = missingRecords(state, there);
+  const missing = firstMissing(state, there);
   if (missing !== null) {
     const message =
-      `${file}: records of entries ${missing.first} … ${missing.last} are missing: the server ` +
+      `${file}: records are missing, first in entry ${missing}: the server ` +
       'that it was taken from cannot read them; take the backup from another one (-t)';
     throw new QuorateError('DAMAGED', message);
   }
   return { backup, machine: state };
 }
 
-/** The first missing entries with records that are still kept; null: none are missing. */
-function missingRecords(
-  machine: Machine,
-  there: readonly SegmentRange[],
-): { readonly first: Index; readonly last: Index } | null {
-  const gaps: { first: Index; last: Index }[] = [];
-  let next = 1;
-  for (const { first, last } of [...there, behind(machine.appliedIndex)]) {
-    if (first > next) gaps.push({ first: next, last: first - 1 });
-    next = last + 1;
-  }
-  const retainedRanges = machine.countRecords(gaps);
-  retainedRanges.look(Number.POSITIVE_INFINITY);
-  const empty = new Set(retainedRanges.empty.map(({ first }) => first));
-  return gaps.find(({ first }) => !empty.has(first)) ?? null;
+/** Runs of consecutive entries, ascending. Plain numbers, because there may be millions. */
+interface Runs {
+  readonly firsts: Index[];
+  readonly lasts: Index[];
 }
 
-function behind(index: Index): { readonly first: Index; readonly last: Index } {
-  return { first: index + 1, last: index + 1 };
+function addToRuns({ firsts, lasts }: Runs, index: Index): void {
+  if (lasts.at(-1) === index - 1) lasts.pop();
+  else firsts.push(index);
+  lasts.push(index);
+}
+
+/** The first missing entry with records that are still kept; null: none is missing. */
+function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
+  let at = 0;
+  for (const entry of machine.retainedRecords().entries({ first: 1, last: machine.appliedIndex })) {
+    if (entry === null) continue;
+    while (at < lasts.length && (lasts[at] as Index) < entry.index) at++;
+    if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
+  }
+  return null;
 }
 
 /** Summarizes a backup that was read. */

@@ -158,16 +158,9 @@ async function stateOf(machine: Machine, clusterId: string, file: string): Promi
 async function* partsOf(
   source: SnapshotSource,
   machine: Machine,
-  { store, recovered }: OpenedWal,
+  { store }: OpenedWal,
 ): AsyncGenerator<Part, void> {
-  const core = { status: () => ({ baseIndex: recovered.base.index }) };
-  const reader = new TransferReader(source, {
-    store,
-    machine,
-    core,
-    clock: nodeClock,
-    log: silentLog,
-  });
+  const reader = new TransferReader(source, { store, machine, clock: nodeClock, log: silentLog });
   const goal = goalOf(source);
   let place = { entriesAfter: 0, fileOffset: 0 };
   while (!isAllThere(place, goal)) {

@@ -1,24 +1,33 @@
 /**
  * Removes the beginning of an open log. It writes a manifest without the old segments. Then it
- * deletes them, or keeps them as archive if they have stream records. The log continues meanwhile,
- * and never waits for this.
+ * deletes them, or keeps them as archive if they have stream records. It also replaces files of the
+ * archive by a copy of their records. The log continues meanwhile, and never waits for this.
  *
- * Invariants: a segment is deleted only when a manifest without it is on disk. The newest segment
- * with a batch is never removed, because it has term and vote. Only one compaction runs at a time.
- * Old segments are deleted, not reused: docs/adr/0019 has the reasons.
+ * Invariants: a segment is deleted only when a manifest without it is on disk, and is named by a
+ * manifest only when it is on disk. The newest segment with a batch is never removed, because it has
+ * term and vote. Only one change of the files runs at a time. Old segments are deleted, not reused:
+ * docs/adr/0019 has the reasons.
  */
 
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/meters.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import { type Checksum, type Disk, type DiskError, type Done, isOutOfSpace } from '../disk/disk.js';
-import { type Manifest, saveManifest } from '../segments/manifest.js';
+import {
+  type ArchivedSegment,
+  cleanedSegmentsFrom,
+  type Manifest,
+  readManifest,
+  saveManifest,
+} from '../segments/manifest.js';
 import { type SegmentPool, segmentPath } from '../segments/segment-files.js';
 import type { LogIndex, SegmentRange } from '../segments/segment-index.js';
-import { scanArchived } from '../segments/segment-scan.js';
-import type { IndexRange } from './log-store.js';
-import { type ReadDone, type ReadRange, WalReader } from './wal-reader.js';
+import { ForeignSegments } from '../snapshots/foreign-segments.js';
+import { LogArchive } from './log-archive.js';
+import type { Archive, ArchiveCopy, ArchiveSurvey, IndexRange } from './log-store.js';
+import type { WalOptions } from './wal-options.js';
 
 /** Dependencies of `LogCleaner`. */
 export interface LogCleanerDeps {
@@ -28,6 +37,8 @@ export interface LogCleanerDeps {
   readonly checksum: Checksum;
   readonly clock: Clock;
   readonly log: Log;
+  readonly options: Required<WalOptions>;
+  readonly meters?: Meters | undefined;
   /** Deletes the reserve to free space. @param done receives whether there was one. */
   readonly freeSpace: (done: (isMade: boolean) => void) => void;
 }
@@ -39,18 +50,25 @@ export interface LiveLog {
   readonly newestSegment: number;
 }
 
+/** A change of the files. It calls `finished` at its end. */
+type Change = (finished: () => void) => void;
+
 /** Compacts one log. */
-export class LogCleaner {
+export class LogCleaner implements Archive {
   readonly archive: LogArchive;
-  /** Number of compactions that removed or archived segments. */
+  /** Number of changes that removed, archived or replaced segments. */
   moves = 0;
   readonly #deps: LogCleanerDeps;
   #manifest: Manifest;
   /** The current base. It is ahead of the manifest while that is being written, and while there is
    * no segment to remove. */
   #base: LogBase;
-  #isBusy = false;
-  #closed: (() => void) | null = null;
+  /** The changes of the files that wait. The first one is running. */
+  readonly #changes: Change[] = [];
+  #isClosed = false;
+  /** The file that the cleaner is writing, and the id of the newest such file. */
+  #copy: ForeignSegments | null = null;
+  #lastCleaned: number;
 
   /** @param manifest the current one; `firstManifest` if there is none on disk. */
   constructor(manifest: Manifest, deps: LogCleanerDeps) {
@@ -58,17 +76,12 @@ export class LogCleaner {
     this.#base = manifest.base;
     this.#deps = deps;
     this.archive = new LogArchive(manifest.archive, deps);
+    const ids = manifest.archive.map(({ segmentId }) => segmentId);
+    this.#lastCleaned = ids.reduce((a, b) => Math.max(a, b), cleanedSegmentsFrom - 1);
   }
 
   get base(): LogBase {
     return this.#base;
-  }
-
-  /** See `LogStore.archived`. */
-  archived(live: LogIndex): readonly IndexRange[] {
-    const here = { first: live.firstIndex, last: this.#base.index };
-    const { ranges } = this.archive;
-    return joined(here.last < here.first ? ranges : [...ranges, here]);
   }
 
   /** Ranges in files that a log with this base does not need. */
@@ -85,9 +98,84 @@ export class LogCleaner {
     holdsRecords: (range: IndexRange) => boolean,
     done: (freedBytes: number) => void,
   ): void {
-    assert(!this.#isBusy, 'one compaction at a time');
     assert(base.index <= live.index.lastIndex, 'a log is based on what is on its disk');
     if (base.index > this.#base.index) this.#base = base;
+    this.#enqueue((ended) => this.#compact(base, live, holdsRecords, ended), done);
+  }
+
+  survey(done: (survey: ArchiveSurvey) => void): void {
+    const { disk, directory, options, meters } = this.#deps;
+    this.archive.list((files) => {
+      if (meters) meters.archiveBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
+      disk.space(directory, (error, bytes) => {
+        const freeBytes = error === null ? bytes : Number.POSITIVE_INFINITY;
+        done({ files, segmentBytes: options.segmentBytesMax, freeBytes });
+      });
+    });
+  }
+
+  beginCopy(): ArchiveCopy {
+    assert(this.#copy === null, 'one copy at a time');
+    const { directory: logDirectory, options: owner } = this.#deps;
+    const segmentId = ++this.#lastCleaned;
+    const oneFile = { segmentBytesMax: Number.POSITIVE_INFINITY, nextSegment: segmentId };
+    const target = { folder: this.#deps, logDirectory, owner, ranges: [], ...oneFile };
+    const copy = new ForeignSegments(target, 0);
+    this.#copy = copy;
+    return {
+      get bytes() {
+        return copy.bytes;
+      },
+      add: (entries, done) => this.#enqueue((ended) => copy.add(entries, ended), done),
+      commit: (sources, recordBytes, done) => {
+        const written = copy.ranges.map((range) => ({ ...range, recordBytes }));
+        this.#enqueue((ended) => this.#replace(sources, written, ended), done);
+      },
+      abandon: (done) => this.#enqueue((ended) => this.#deleteCopy(ended), done),
+    };
+  }
+
+  releaseReserve(done: (wasThere: boolean) => void): void {
+    this.#deps.freeSpace(done);
+  }
+
+  /** Begins no more changes, and calls `done` when none runs any more. */
+  close(done: () => void): void {
+    this.#enqueue((ended) => {
+      this.#closeCopy();
+      ended();
+    }, done);
+    this.#isClosed = true;
+  }
+
+  /** Runs `change` after all earlier ones, and passes its result to `done`. */
+  #enqueue<Result extends unknown[]>(
+    change: (ended: (...result: Result) => void) => void,
+    done: (...result: Result) => void,
+  ): void {
+    if (this.#isClosed) return;
+    this.#changes.push((finished) => {
+      change((...result) => {
+        finished();
+        done(...result);
+      });
+    });
+    if (this.#changes.length === 1) this.#runNext();
+  }
+
+  #runNext(): void {
+    this.#changes[0]?.(() => {
+      this.#changes.shift();
+      this.#runNext();
+    });
+  }
+
+  #compact(
+    base: LogBase,
+    live: LiveLog,
+    holdsRecords: (range: IndexRange) => boolean,
+    done: (freedBytes: number) => void,
+  ): void {
     const segments = live.index.segments();
     const first = firstLive(base.index, segments, live);
     const { segmentId: firstSegment } = segments[first] as SegmentRange;
@@ -96,31 +184,71 @@ export class LogCleaner {
     const all = [...this.archive.ranges, ...segments.slice(0, first)];
     const unneeded = new Set(all.map(({ segmentId }) => segmentId).filter((id) => !kept.has(id)));
     if (first === 0 && unneeded.size === 0) return this.#deps.clock.afterTurn(() => done(0));
-    this.#isBusy = true;
-    const ended = (freedBytes: number): void => {
-      this.#isBusy = false;
-      done(freedBytes);
-      this.#closed?.();
-    };
     const { origin } = this.#manifest;
     const manifest = { origin, base: this.#base, firstSegment, archive, begins: null };
     this.#save(manifest, unneeded.size > 0, (error) => {
       if (error !== null) {
         this.#warn(error, 'log not compacted');
-        return ended(0);
+        return done(0);
       }
-      this.#manifest = manifest;
-      this.moves++;
-      this.archive.replace(archive);
+      this.#switchTo(manifest);
       live.index.dropBefore(firstSegment);
-      this.#remove([...unneeded], 0, ended);
+      this.#remove([...unneeded], 0, done);
     });
   }
 
-  /** Calls `done` when no compaction runs any more. */
-  close(done: () => void): void {
-    if (this.#isBusy) this.#closed = done;
-    else done();
+  /** See `ArchiveCopy.commit`. A compaction may have deleted some of the sources meanwhile. */
+  #replace(
+    sources: readonly SegmentRange[],
+    written: readonly ArchivedSegment[],
+    done: (error: DiskError | null, freedBytes: number) => void,
+  ): void {
+    const copiedBytes = this.#copy?.bytes ?? 0;
+    this.#closeCopy();
+    const { ranges } = this.archive;
+    const ids = new Set(sources.map(({ segmentId }) => segmentId));
+    const replaced = ranges.map(({ segmentId }) => segmentId).filter((id) => ids.has(id));
+    const others = ranges.filter(({ segmentId }) => !ids.has(segmentId));
+    const archive = [...others, ...written].sort((a, b) => a.first - b.first);
+    const manifest = { ...this.#manifest, archive };
+    this.#save(manifest, true, (error) => {
+      if (error !== null) return this.#resolveFailedSave(manifest, () => done(error, 0));
+      this.#switchTo(manifest);
+      this.#remove(replaced, 0, (freedBytes) => {
+        const { meters } = this.#deps;
+        if (meters) meters.cleanerCopiedBytes += copiedBytes;
+        if (meters) meters.cleanerFreedBytes += freedBytes;
+        done(null, freedBytes);
+      });
+    });
+  }
+
+  #switchTo(manifest: Manifest): void {
+    this.#manifest = manifest;
+    this.moves++;
+    this.archive.replace(manifest.archive);
+  }
+
+  /** A manifest may have its name although saving it failed. Then the log continues with it, but
+   * the sources stay, because a power cut may bring the old one back. */
+  #resolveFailedSave(manifest: Manifest, done: () => void): void {
+    readManifest(this.#deps, (_error, found) => {
+      const isNamed = found?.archive.some(({ segmentId }) => segmentId === this.#lastCleaned);
+      if (isNamed === false) return this.#deleteCopy(done);
+      if (isNamed === true) this.#switchTo(manifest);
+      done();
+    });
+  }
+
+  /** The file may not exist. If it stays, the next opening deletes it. */
+  #deleteCopy(done: () => void): void {
+    this.#closeCopy();
+    this.#deps.disk.remove(segmentPath(this.#deps.directory, this.#lastCleaned), () => done());
+  }
+
+  #closeCopy(): void {
+    this.#copy?.close();
+    this.#copy = null;
   }
 
   /** A full disk may not even have space for the manifest. Then the reserve is deleted for it. */
@@ -154,127 +282,9 @@ export class LogCleaner {
   }
 }
 
-/** Joins adjacent ranges. */
-function joined(ranges: readonly IndexRange[]): readonly IndexRange[] {
-  const found: IndexRange[] = [];
-  for (const { first, last } of ranges) {
-    const before = found.at(-1);
-    if (before !== undefined && before.last + 1 === first) {
-      found[found.length - 1] = { first: before.first, last };
-    } else found.push({ first, last });
-  }
-  return found;
-}
-
 /** Position in `segments` of the first one that a log with this base needs. */
 function firstLive(base: Index, segments: readonly SegmentRange[], live: LiveLog): number {
   return segments.findIndex(({ segmentId, last }) => {
     return last > base || segmentId === live.newestSegment;
   });
-}
-
-type ArchiveDeps = Omit<LogCleanerDeps, 'clock' | 'log' | 'freeSpace'>;
-
-/** Number of archived ranges whose index stays in memory. One takes kilobytes, or 2 MB if all
- * batches have the smallest size. */
-const knownMax = 16;
-
-/** The index of a range, the damage found in it, or the callbacks that wait for either. */
-type Known =
-  | { readonly index: LogIndex }
-  | { readonly error: DiskError }
-  | { readonly waiting: ((error: DiskError | null, index: LogIndex | null) => void)[] };
-
-/**
- * The archive of a log: entries up to its base, in segments that are kept only for their stream
- * records. A start does not read them. The first read of a range scans it for its batches, and the
- * index of recently used ranges stays in memory. Damage here only affects records. It is reported
- * to their readers, and the log itself remains intact.
- */
-class LogArchive {
-  readonly #deps: ArchiveDeps;
-  #ranges: readonly SegmentRange[];
-  /** By the range's first entry, in the order of last use. */
-  readonly #known = new Map<Index, Known>();
-
-  constructor(ranges: readonly SegmentRange[], deps: ArchiveDeps) {
-    this.#ranges = ranges;
-    this.#deps = deps;
-  }
-
-  /** The archived ranges in order, each in one segment. */
-  get ranges(): readonly SegmentRange[] {
-    return this.#ranges;
-  }
-
-  /** Replaces the archived ranges. */
-  replace(ranges: readonly SegmentRange[]): void {
-    this.#ranges = ranges;
-    const firsts = new Set(ranges.map(({ first }) => first));
-    for (const first of this.#known.keys()) if (!firsts.has(first)) this.#known.delete(first);
-  }
-
-  /** Whether an entry is in it. */
-  holds(index: Index): boolean {
-    return this.#find(index) !== null;
-  }
-
-  /** Reads entries up to the end of the range with the first one, which must be archived. */
-  read(wanted: ReadRange, done: ReadDone): void {
-    const range = this.#find(wanted.first);
-    assert(range !== null, 'the archive is asked for what it holds');
-    this.#load(range, (error, index) => {
-      if (index === null) return done(error, []);
-      const { pool, directory, checksum } = this.#deps;
-      const last = Math.min(wanted.last, range.last);
-      new WalReader(index, pool, directory, checksum).read({ ...wanted, last }, done);
-    });
-  }
-
-  #find(index: Index): SegmentRange | null {
-    let low = 0;
-    let high = this.#ranges.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#ranges[middle] as SegmentRange).last < index) low = middle + 1;
-      else high = middle;
-    }
-    const range = this.#ranges[low];
-    return range !== undefined && range.first <= index ? range : null;
-  }
-
-  #load(
-    range: SegmentRange,
-    done: (error: DiskError | null, index: LogIndex | null) => void,
-  ): void {
-    const { first } = range;
-    const known = this.#known.get(first);
-    if (known !== undefined) {
-      this.#known.delete(first);
-      this.#known.set(first, known);
-      if ('waiting' in known) known.waiting.push(done);
-      else if ('index' in known) done(null, known.index);
-      else done(known.error, null);
-      return;
-    }
-    const waiting = [done];
-    this.#known.set(first, { waiting });
-    scanArchived(range, this.#deps, (error, index) => {
-      if (index !== null) this.#learn(first, { index });
-      // Other errors may pass, so they are not remembered.
-      else if (error?.code === 'DAMAGED') this.#learn(first, { error });
-      else this.#known.delete(first);
-      for (const each of waiting) each(error, index);
-    });
-  }
-
-  #learn(first: Index, known: Known): void {
-    // The range may have been removed meanwhile.
-    if (!this.#known.has(first)) return;
-    this.#known.set(first, known);
-    for (const [oldest, held] of this.#known) {
-      if (this.#known.size <= knownMax) return;
-      if (!('waiting' in held)) this.#known.delete(oldest);
-    }
-  }
 }

@@ -10,7 +10,7 @@ import type {
   LogBase,
   TermRun,
 } from '../../raft/types.js';
-import type { DamagedPlace, DiskError } from '../disk/disk.js';
+import type { DamagedPlace, DiskError, Done } from '../disk/disk.js';
 
 /** A write of the core: truncates from `truncateFrom` on, then stores hard state and entries. */
 export interface LogBatch {
@@ -95,6 +95,58 @@ export interface Scrub {
   stop(): void;
 }
 
+/** Callback of `LogStore.readRecords`. */
+export type RecordsDone = (error: DiskError | null, entries: readonly (Entry | null)[]) => void;
+
+/** A file that is kept only for its records. */
+export interface ArchiveFile extends IndexRange {
+  readonly segmentId: number;
+  /** Its length; 0 if that cannot be read. */
+  readonly bytes: number;
+  /** Only in a file of the cleaner: the estimated bytes of its records when it was written. */
+  readonly recordBytes?: number;
+}
+
+/** The archive and its disk at one moment. */
+export interface ArchiveSurvey {
+  /** In the order of the log. */
+  readonly files: readonly ArchiveFile[];
+  /** The length of a segment, and of the reserve. */
+  readonly segmentBytes: number;
+  /** A hint, because it ignores quotas; infinite if it is unknown. */
+  readonly freeBytes: number;
+}
+
+/** A new file for the archive. One call at a time. Once the log is closing, calls never end. */
+export interface ArchiveCopy {
+  /** Bytes written so far. */
+  readonly bytes: number;
+  /** Adds entries in ascending order. After an error only `abandon` is allowed. */
+  add(entries: readonly Entry[], done: Done): void;
+  /**
+   * Replaces neighbouring files by this one, in one step that survives a power cut, and deletes
+   * them. Reads in progress continue. After an error the old files stay.
+   * @param recordBytes see `ArchiveFile`.
+   * @param done receives the number of bytes deleted.
+   */
+  commit(
+    sources: readonly ArchiveFile[],
+    recordBytes: number,
+    done: (error: DiskError | null, freedBytes: number) => void,
+  ): void;
+  /** Deletes the file. */
+  abandon(done: () => void): void;
+}
+
+/** The files before the log, as the cleaner uses them. */
+export interface Archive {
+  survey(done: (survey: ArchiveSurvey) => void): void;
+  /** Only one copy may exist at a time. Compactions continue meanwhile. */
+  beginCopy(): ArchiveCopy;
+  /** Deletes the log's reserve, so that a copy fits on a full disk. It is created again later. */
+  releaseReserve(done: (wasThere: boolean) => void): void;
+}
+
 /** An open log. */
 export interface LogStore {
   /**
@@ -106,8 +158,8 @@ export interface LogStore {
   append(batch: LogBatch, done: () => void): void;
   /**
    * Reads entries firstIndex … lastIndex. The result may end early: after `bytesMax` (but it has at
-   * least one entry), or at the end of an archived range. It is empty if `firstIndex` is not in the
-   * log. A damaged entry is an error with file and offset.
+   * least one entry). It is empty if `firstIndex` is not in the log: the archive is never read,
+   * because its entries may be incomplete. A damaged entry is an error with file and offset.
    */
   read(
     firstIndex: Index,
@@ -115,6 +167,15 @@ export interface LogStore {
     bytesMax: number,
     done: (error: DiskError | null, entries: readonly Entry[]) => void,
   ): void;
+  /**
+   * Reads committed entries for their records, from the log or the archive. They may lack all but
+   * their kept records, and so must never be applied or replicated.
+   * @param indexes ascending or descending, at least one.
+   * @param bytesMax limits what is read, but one batch always is.
+   * @param done receives a result for each of the first indexes, at least one. Null: this server
+   * does not have the entry. With an error, there is a null for each entry that it affects.
+   */
+  readRecords(indexes: readonly Index[], bytesMax: number, done: RecordsDone): void;
   /** Ranges of entries that `compact` to `baseIndex` can archive or delete, in order. Each is in
    * one file. */
   rangesUpTo(baseIndex: Index): readonly IndexRange[];
@@ -134,8 +195,7 @@ export interface LogStore {
     holdsRecords: (range: IndexRange) => boolean,
     done: (freedBytes: number) => void,
   ): void;
-  /** Ranges of entries up to the base that are still on disk, in order. `read` returns them too. */
-  archived(): readonly IndexRange[];
+  readonly archive: Archive;
   /** Sets the watcher of shortages, called at once if there is one, and with null at its end. */
   watchSpace(watcher: (shortage: Shortage | null) => void): void;
   /** The free share of the current segment, 0 … 1; 0 while a write waits for space.

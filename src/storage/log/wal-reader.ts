@@ -35,18 +35,41 @@ interface Slice {
   readonly last: Index;
 }
 
+/** The segments of one log. */
+export interface BatchFiles {
+  readonly pool: SegmentPool;
+  readonly directory: string;
+  readonly checksum: Checksum;
+}
+
+/** Checks a batch that was read from `offset` of a segment. @returns the damage, or null. */
+export function validateBatch(
+  { directory, checksum }: BatchFiles,
+  memory: Uint8Array,
+  slice: Slice,
+  { segmentId, offset }: { readonly segmentId: number; readonly offset: number },
+): DiskError | null {
+  const header = readBatchHeader(memory, slice.at, segmentId, checksum);
+  const isWhole =
+    header !== null &&
+    header.offset === offset &&
+    header.firstIndex === slice.first &&
+    header.payloadBytes === slice.length - batchHeaderBytes &&
+    isPayloadWhole(memory, slice.at, header, checksum);
+  if (isWhole) return null;
+  const file = segmentPath(directory, segmentId);
+  const entries = { first: slice.first, last: slice.last };
+  return damageError({ file, offset, entries, reason: 'a checksum is wrong' });
+}
+
 /** Reader of one log. */
 export class WalReader {
   readonly #index: LogIndex;
-  readonly #pool: SegmentPool;
-  readonly #directory: string;
-  readonly #checksum: Checksum;
+  readonly #files: BatchFiles;
 
-  constructor(index: LogIndex, pool: SegmentPool, directory: string, checksum: Checksum) {
+  constructor(index: LogIndex, files: BatchFiles) {
     this.#index = index;
-    this.#pool = pool;
-    this.#directory = directory;
-    this.#checksum = checksum;
+    this.#files = files;
   }
 
   /** Reads a range that is in the log. Returns at least its first entry. */
@@ -71,11 +94,12 @@ export class WalReader {
     }
     const memory = new Uint8Array(extent);
     const { segmentId } = segment;
-    this.#pool.read(segmentId, memory, offset, (error) => {
+    this.#files.pool.read(segmentId, memory, offset, (error) => {
       if (error !== null) return done(error, []);
       let total = bytes;
       for (const slice of slices) {
-        const fault = this.#take(memory, slice, segmentId, offset + slice.at);
+        const position = { segmentId, offset: offset + slice.at };
+        const fault = validateBatch(this.#files, memory, slice, position);
         if (fault !== null) return done(fault, []);
         total = this.#collect(memory, slice, range, entries, total);
         if (total < 0) return done(null, entries);
@@ -85,21 +109,6 @@ export class WalReader {
       if (isEnd || total >= range.bytesMax) done(null, entries);
       else this.#readOn(range, entries, total, done);
     });
-  }
-
-  /** Checks a batch that was read. @returns the damage, or null. */
-  #take(memory: Uint8Array, slice: Slice, segmentId: number, offset: number): DiskError | null {
-    const header = readBatchHeader(memory, slice.at, segmentId, this.#checksum);
-    const isWhole =
-      header !== null &&
-      header.offset === offset &&
-      header.firstIndex === slice.first &&
-      header.payloadBytes === slice.length - batchHeaderBytes &&
-      isPayloadWhole(memory, slice.at, header, this.#checksum);
-    if (isWhole) return null;
-    const file = segmentPath(this.#directory, segmentId);
-    const entries = { first: slice.first, last: slice.last };
-    return damageError({ file, offset, entries, reason: 'a checksum is wrong' });
   }
 
   /**

@@ -21,12 +21,21 @@ import { batchOverheadBytes, WriteBuilder } from '../segments/batch.js';
 import type { Manifest } from '../segments/manifest.js';
 import { SegmentPool } from '../segments/segment-files.js';
 import { encodeSegmentHeader, sectorBytes } from '../segments/segment-header.js';
-import type { LogIndex } from '../segments/segment-index.js';
+import type { LogIndex, SegmentIndex } from '../segments/segment-index.js';
 import { DiskSpaceGuard } from './disk-space-guard.js';
 import { type LiveLog, LogCleaner } from './log-cleaner.js';
-import type { IndexRange, LogBatch, LogStore, Shortage, WriteTimes } from './log-store.js';
+import type {
+  Archive,
+  IndexRange,
+  LogBatch,
+  LogStore,
+  RecordsDone,
+  Shortage,
+  WriteTimes,
+} from './log-store.js';
+import { nothingFor, readScattered } from './scattered-reader.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
-import { type ReadDone, WalReader } from './wal-reader.js';
+import { type BatchFiles, type ReadDone, WalReader } from './wal-reader.js';
 
 /**
  * Longest write, bytes, so that the first batches do not wait for all later ones. The largest entry
@@ -63,7 +72,7 @@ export class Wal implements LogStore {
   readonly #deps: WalDeps;
   readonly #index: LogIndex;
   readonly #keeper: LogCleaner;
-  readonly #pool: SegmentPool;
+  readonly #files: BatchFiles;
   readonly #reader: WalReader;
   readonly #space: DiskSpaceGuard;
   readonly #builder: WriteBuilder;
@@ -109,10 +118,10 @@ export class Wal implements LogStore {
     const { disk, checksum } = deps;
     const { directory } = options;
     const pool = new SegmentPool(disk, directory);
-    this.#pool = pool;
-    this.#reader = new WalReader(start.index, pool, directory, checksum);
+    this.#files = { pool, directory, checksum };
+    this.#reader = new WalReader(start.index, this.#files);
     const freeSpace = (done: (isMade: boolean) => void): void => this.#space.freeSpace(done);
-    this.#keeper = new LogCleaner(start.manifest, { ...deps, directory, pool, freeSpace });
+    this.#keeper = new LogCleaner(start.manifest, { ...deps, options, directory, pool, freeSpace });
     const stuck = (): void => this.#maybeGiveUp();
     const failed = (error: DiskError): void => this.#die(error);
     const { hasSpare, hasReserve, segmentId } = start;
@@ -135,21 +144,42 @@ export class Wal implements LogStore {
 
   read(firstIndex: Index, lastIndex: Index, bytesMax: number, done: ReadDone): void {
     const last = Math.min(lastIndex, this.#readableLast);
-    const isLive = firstIndex >= this.#index.firstIndex;
-    if (firstIndex > last || !(isLive || this.#keeper.archive.holds(firstIndex))) {
+    if (firstIndex > last || firstIndex < this.#index.firstIndex) {
       this.#deps.clock.afterTurn(() => done(null, []));
       return;
     }
     const cuts = this.#cuts;
     const { moves } = this.#keeper;
-    const reader = isLive ? this.#reader : this.#keeper.archive;
-    reader.read({ first: firstIndex, last, bytesMax }, (error, entries) => {
+    this.#reader.read({ first: firstIndex, last, bytesMax }, (error, entries) => {
       // Truncated entries must not be returned, and compaction may have removed a segment that
       // cannot be read. In both cases, read again.
       const isOld = cuts !== this.#cuts || (error !== null && moves !== this.#keeper.moves);
       if (isOld) this.read(firstIndex, lastIndex, bytesMax, done);
       else done(error, entries);
     });
+  }
+
+  readRecords(indexes: readonly Index[], bytesMax: number, done: RecordsDone): void {
+    const { moves, archive } = this.#keeper;
+    const ended: RecordsDone = (error, entries) => {
+      // The file may have been removed, and its records may be in another one now.
+      if (error !== null && moves !== this.#keeper.moves) this.readRecords(indexes, bytesMax, done);
+      else done(error, entries);
+    };
+    const index = indexes[0] as Index;
+    const isLive = (each: Index): boolean => {
+      return each >= this.#index.firstIndex && each <= this.#readableLast;
+    };
+    if (isLive(index)) {
+      const batches = this.#index.segmentOf(index) as SegmentIndex;
+      const last = Math.min(this.#readableLast, this.#index.lastOf(batches, batches.count - 1));
+      const segment = { batches, first: batches.firstAt(0), last };
+      readScattered(this.#files, segment, { indexes, bytesMax }, ended);
+    } else if (archive.holds(index)) archive.read({ indexes, bytesMax }, ended);
+    else {
+      const missing = nothingFor(indexes, (each) => !isLive(each) && !archive.holds(each));
+      this.#deps.clock.afterTurn(() => done(null, missing));
+    }
   }
 
   rangesUpTo(baseIndex: Index): readonly IndexRange[] {
@@ -170,8 +200,8 @@ export class Wal implements LogStore {
     this.#keeper.compact(base, this.#live, holdsRecords, done);
   }
 
-  archived(): readonly IndexRange[] {
-    return this.#keeper.archived(this.#index);
+  get archive(): Archive {
+    return this.#keeper;
   }
 
   watchSpace(watcher: (shortage: Shortage | null) => void): void {
@@ -397,7 +427,7 @@ export class Wal implements LogStore {
 
   #closeFiles(): void {
     const done = this.#closing;
-    this.#pool.close();
+    this.#files.pool.close();
     this.#keeper.close(() => {
       this.#space.close(() => {
         // After a clean stop all data is on disk. After a failure nothing may be synced any more.

@@ -30,7 +30,7 @@ import {
 } from '../segments/manifest.js';
 import { readWhole, segmentPath } from '../segments/segment-files.js';
 import { segmentName } from '../segments/segment-header.js';
-import { LogIndex, type SegmentRange } from '../segments/segment-index.js';
+import { SegmentIndex, type SegmentRange } from '../segments/segment-index.js';
 import { ArchivedRange, endOfNonZero, SegmentAudit } from '../segments/segment-scan.js';
 
 /** Advice for a damaged file that is kept only for its records. */
@@ -125,15 +125,11 @@ class LogCheck {
 
   run(names: readonly string[], done: Done): void {
     const manifest = this.#manifest;
-    const archive = new Map<number, SegmentRange[]>();
-    for (const range of manifest?.archive ?? []) {
-      archive.set(range.segmentId, [...(archive.get(range.segmentId) ?? []), range]);
-    }
     // A log that is to start over has only its manifest and its archive.
     const begins = manifest !== null && manifest.begins !== null;
     const live = begins ? [] : liveSegments(names, manifest);
     const steps: Step[] = [
-      ...stepsOf(archive, ([id, ranges], next) => this.#archived(id, ranges, next)),
+      ...stepsOf(manifest?.archive ?? [], (range, next) => this.#archived(range, next)),
       ...stepsOf(live, (id, next) => this.#live(id, next)),
       (next) => {
         if (begins) this.#beginning(manifest);
@@ -217,13 +213,12 @@ class LogCheck {
     if (this.#isValidated) this.result = { image, manifest };
   }
 
-  #archived(segmentId: number, ranges: readonly SegmentRange[], done: Done): void {
+  #archived(range: SegmentRange, done: Done): void {
+    const { segmentId } = range;
     const { disk, directory, checksum } = this.#order;
     const file = segmentPath(directory, segmentId);
-    const archived = ranges.map((range) => new ArchivedRange(range));
-    const audit = new SegmentAudit(segmentId, checksum, (header) => {
-      for (const each of archived) each.add(header);
-    });
+    const archived = new ArchivedRange(range);
+    const audit = new SegmentAudit(segmentId, checksum, (header) => archived.add(header));
     const take = (piece: Uint8Array): void => {
       this.#listener.read(piece.length);
       audit.add(piece);
@@ -238,10 +233,8 @@ class LogCheck {
       for (const offset of audit.strays) this.#stray(file, offset);
       if (audit.faults.length > 0) return done(null);
       this.#owner(file, audit);
-      for (const each of archived) {
-        const found = each.find(audit);
-        if (!(found instanceof LogIndex)) this.#damage({ file, ...found }, archiveAdvice);
-      }
+      const found = archived.find(audit);
+      if (!(found instanceof SegmentIndex)) this.#damage({ file, ...found }, archiveAdvice);
       if (audit.tailAt !== null) this.#stray(file, audit.tailAt);
       done(null);
     });

@@ -28,6 +28,7 @@ import {
   type SegmentHeader,
   sectorBytes,
 } from '../segments/segment-header.js';
+import type { SegmentRange } from '../segments/segment-index.js';
 import { SegmentAudit } from '../segments/segment-scan.js';
 import { snapshotsFolder } from '../snapshots/snapshot-files.js';
 import type { NewHash } from '../snapshots/snapshot-format.js';
@@ -133,12 +134,12 @@ export class Scrubber implements Scrub {
 
   /** The steps for the archive, then for all live segments but the newest. */
   #segments(names: readonly string[], manifest: Manifest | null): readonly Step[] {
-    const lasts = new Map<number, number>();
-    for (const { segmentId, last } of manifest?.archive ?? []) lasts.set(segmentId, last);
+    const archive = manifest?.archive ?? [];
+    const archived = archive.map(({ segmentId }) => segmentId);
     const live = liveSegments(names, manifest);
     return [
-      ...stepsOf([...lasts.keys(), ...live.slice(0, -1)], (id, next) => this.#measure(id, next)),
-      ...stepsOf(lasts, ([id, last], next) => this.#archived(id, last, next)),
+      ...stepsOf([...archived, ...live.slice(0, -1)], (id, next) => this.#measure(id, next)),
+      ...stepsOf(archive, (range, next) => this.#archived(range, next)),
       ...stepsOf(live.slice(0, -1), (id, next) => this.#closed(id, next)),
     ];
   }
@@ -165,11 +166,11 @@ export class Scrubber implements Scrub {
     });
   }
 
-  #archived(segmentId: number, last: number, done: Done): void {
+  #archived({ segmentId, first, last }: SegmentRange, done: Done): void {
     this.#audit(segmentId, 'records', done, (file, audit) => {
-      const { entriesFrom } = audit;
-      if (audit.faults.length > 0 || entriesFrom === null || entriesFrom.first > last) return;
-      const entries = { first: entriesFrom.first, last };
+      // A file of the cleaner may have a single batch, and so no good one.
+      const entries = { first: audit.entriesFrom?.first ?? first, last };
+      if (audit.faults.length > 0 || entries.first > last) return;
       const reason = 'batches are missing';
       this.#found({ kind: 'records', file, offset: audit.end.offset, entries, reason });
     });

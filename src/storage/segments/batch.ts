@@ -273,18 +273,13 @@ export class WriteBuilder {
     this.hardState = hardState;
   }
 
-  /** Adds the next entry of the log. It must be encoded. */
+  /** Adds an entry after the last one. It must be encoded. */
   addEntry(entry: Entry): void {
     const count = (entry.encoded as Uint8Array).length;
     if (this.#entriesBytes + count > batchBytesTarget && this.#entries.length > 0) this.#close();
     this.#isOpen = true;
     this.#entries.push(entry);
     this.#entriesBytes += count;
-  }
-
-  /** Closes the open batch, because the next entry does not follow the last one. */
-  endBatch(): void {
-    if (this.#isOpen) this.#close();
   }
 
   /** Adds an empty batch, or the mark of a clean stop. */
@@ -295,7 +290,7 @@ export class WriteBuilder {
 
   /** Ends the write. `parts`, `written` and `bytes` are then complete. */
   finish(): void {
-    this.endBatch();
+    if (this.#isOpen) this.#close();
     this.#flushPiece();
   }
 

@@ -32,6 +32,14 @@ const format = 1;
 /** Segments from this id on contain entries from other servers, kept only for their records. */
 export const foreignSegmentsFrom = 500_000_000_000;
 
+/** Segments from this id on were written by the cleaner, and are kept only for their records. */
+export const cleanedSegmentsFrom = 900_000_000_000;
+
+/** Whether a segment contains entries from another server, as they were received. */
+export function isForeign(segmentId: number): boolean {
+  return segmentId >= foreignSegmentsFrom && segmentId < cleanedSegmentsFrom;
+}
+
 /** Advice for a log that cannot be opened. */
 export const damageAdvice =
   'nothing was changed; restore the file from a copy, or remove the data folder and let this ' +
@@ -39,6 +47,12 @@ export const damageAdvice =
 
 /** Maximum number of ranges in an archive: 64 TiB of segments. */
 const archivedRangesMax = 1_000_000;
+
+/** A segment that is kept for its records. It may lack the entries of its range that have none. */
+export interface ArchivedSegment extends SegmentRange {
+  /** See `ArchiveFile`. */
+  readonly recordBytes?: number;
+}
 
 export interface Manifest {
   /** Base of the very first log: the bootstrap record. */
@@ -48,8 +62,8 @@ export interface Manifest {
   /** The first segment that a start reads. */
   readonly firstSegment: number;
   /** Entries up to the base, in segments that are no longer part of the log. Ascending, without
-   * overlaps. A segment may have several ranges. */
-  readonly archive: readonly SegmentRange[];
+   * overlaps, one range for each segment. */
+  readonly archive: readonly ArchivedSegment[];
   /** Set while the log is to start over at its base, without entries: its first segment does not
    * exist yet, or nothing was written to it (installing.ts). */
   readonly begins: LogBeginning | null;
@@ -103,13 +117,14 @@ export function liveSegments(names: readonly string[], manifest: Manifest | null
   return ids.filter((id) => id >= first && id < foreignSegmentsFrom);
 }
 
-/** The log's own segments that the manifest no longer names. A crash prevented their deletion. */
+/** The log's own segments that the manifest does not name. A crash prevented their deletion, or
+ * interrupted the cleaner. */
 export function unnamedSegments(names: readonly string[], manifest: Manifest | null): string[] {
   const live = new Set(liveSegments(names, manifest));
   const archived = new Set(manifest?.archive.map(({ segmentId }) => segmentId));
   return names.filter((name) => {
     const id = segmentIdOf(name);
-    const isOwn = id !== null && id < foreignSegmentsFrom;
+    const isOwn = id !== null && !isForeign(id);
     return isOwn && !live.has(id) && !archived.has(id);
   });
 }
@@ -118,7 +133,7 @@ export function unnamedSegments(names: readonly string[], manifest: Manifest | n
 export function foreignSegments(names: readonly string[], manifest: Manifest | null): number[] {
   const archived = new Set(manifest?.archive.map(({ segmentId }) => segmentId));
   const ids = names.map(segmentIdOf).filter((id) => id !== null);
-  return ids.filter((id) => id >= foreignSegmentsFrom && !archived.has(id));
+  return ids.filter((id) => isForeign(id) && !archived.has(id));
 }
 
 /** @throws WireError when fields are missing, or contradict each other. */
@@ -136,12 +151,13 @@ function manifestFrom(fields: JsonFields): Manifest {
 }
 
 /** Decodes the field `archive`. @throws WireError when its ranges do not ascend. */
-export function rangesFrom(fields: JsonFields): readonly SegmentRange[] {
+export function rangesFrom(fields: JsonFields): readonly ArchivedSegment[] {
   const ranges = fields.objects('archive', archivedRangesMax).map((row) => {
     return {
       segmentId: row.counter('segmentId', 1),
       first: row.counter('first', 1),
       last: row.counter('last', 1),
+      ...(row.has('recordBytes') ? { recordBytes: row.counter('recordBytes', 1) } : {}),
     };
   });
   let before = 0;

@@ -31,7 +31,7 @@ import {
 } from './batch.js';
 import { segmentPath } from './segment-files.js';
 import { decodeSegmentHeader, type SegmentHeader, sectorBytes } from './segment-header.js';
-import { LogIndex, type SegmentRange } from './segment-index.js';
+import { SegmentIndex, type SegmentRange } from './segment-index.js';
 
 /** A place in a segment: the bytes `at` … `end`−1 of those that were read. */
 export interface SegmentPlace {
@@ -307,41 +307,37 @@ function entriesOf({ firstIndex, lastIndex }: BatchHeader): SegmentFault['entrie
 
 /**
  * Finds the entries of an archived range in their segment. The segment may contain others: entries
- * that were truncated later, or other ranges. Payloads are checked when they are read
- * (wal-reader.ts).
+ * that were truncated later. It may lack entries without records. Payloads are checked when they
+ * are read (scattered-reader.ts).
  *
  * Invariant: an index is returned only when no batch is lost. A lost batch may have truncated
  * entries, so then nothing in the segment is trusted.
  */
 export class ArchivedRange {
   readonly #range: SegmentRange;
-  #index: LogIndex | null = null;
+  readonly #index: SegmentIndex;
+  #lastIndex: Index = 0;
 
   constructor(range: SegmentRange) {
     this.#range = range;
+    this.#index = new SegmentIndex(range.segmentId);
   }
 
   /** Adds the header of the next batch, in order. */
   add({ offset, payloadBytes, firstIndex, lastIndex }: BatchHeader): void {
-    // The batch has no entries, or only truncated ones or those of another range.
-    if (firstIndex === 0 || firstIndex > this.#range.last) return;
-    let index = this.#index;
-    if (index === null || firstIndex > index.lastIndex + 1) {
-      index = new LogIndex(firstIndex - 1);
-      index.addSegment(this.#range.segmentId);
-      this.#index = index;
-    }
-    index.truncateFrom(firstIndex);
-    index.add(firstIndex, lastIndex, offset, batchHeaderBytes + payloadBytes);
+    if (firstIndex === 0) return;
+    this.#index.truncateFrom(firstIndex);
+    this.#index.add(firstIndex, offset, batchHeaderBytes + payloadBytes);
+    this.#lastIndex = lastIndex;
   }
 
   /** Call this after the last batch. @returns where the entries are, or what is damaged. */
-  find({ lostAt, end }: SegmentAudit): LogIndex | SegmentFault {
+  find({ lostAt, end }: SegmentAudit): SegmentIndex | SegmentFault {
     const { first, last } = this.#range;
     const entries = { first, last };
     if (lostAt !== null) return { offset: lostAt, entries, reason: 'a header is bad' };
     const index = this.#index;
-    if (index !== null && index.firstIndex <= first && index.lastIndex >= last) return index;
+    if (this.#lastIndex >= last && index.firstAt(0) <= first) return index;
     return { offset: end.offset, entries, reason: 'batches are missing' };
   }
 }
@@ -350,7 +346,7 @@ export class ArchivedRange {
 export function scanArchived(
   range: SegmentRange,
   deps: { readonly disk: Disk; readonly directory: string; readonly checksum: Checksum },
-  done: (error: DiskError | null, index: LogIndex | null) => void,
+  done: (error: DiskError | null, index: SegmentIndex | null) => void,
 ): void {
   const file = segmentPath(deps.directory, range.segmentId);
   const archived = new ArchivedRange(range);
@@ -360,7 +356,7 @@ export function scanArchived(
     if (error !== null) return done(error, null);
     audit.finish();
     const found = archived.find(audit);
-    if (found instanceof LogIndex) done(null, found);
+    if (found instanceof SegmentIndex) done(null, found);
     else done(damageError({ file, ...found }), null);
   });
 }

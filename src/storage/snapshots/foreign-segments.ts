@@ -1,7 +1,8 @@
 /**
- * Writes entries that did not come through this server's own log and are kept only for their
- * records. They go into separate segments in the log's folder, with ids from a range that the log
- * itself never uses. A manifest names these segments once all of them are complete.
+ * Writes entries that are kept only for their records: those from another server or a backup, and
+ * those that the cleaner copies. They go into separate segments in the log's folder, with ids from
+ * a range that the log itself never uses. A batch may have gaps between its entries, so scattered
+ * records take no more space than others. A manifest names these segments once they are complete.
  *
  * Invariant: `done` without an error means that the entries are on disk. Each segment is readable
  * up to the end of its last whole batch.
@@ -64,6 +65,11 @@ export class ForeignSegments {
     });
   }
 
+  /** Length of the segment being written, bytes. */
+  get bytes(): number {
+    return this.#end;
+  }
+
   close(): void {
     // All completed writes are on disk: a failing close loses nothing.
     this.#segment?.close(() => {});
@@ -94,7 +100,6 @@ export class ForeignSegments {
     let last = this.lastIndex;
     for (const entry of entries) {
       assert(entry.index > last, 'archived entries come rising');
-      if (entry.index !== last + 1) builder.endBatch();
       builder.addEntry(entry);
       last = entry.index;
     }
@@ -119,10 +124,10 @@ export class ForeignSegments {
   }
 }
 
-/** Adds a range after all others. Adjacent ranges in one segment are merged. */
+/** Adds a range after all others. Ranges in one segment are merged, with their gaps. */
 export function addRange(ranges: SegmentRange[], { segmentId, first, last }: SegmentRange): void {
   const before = ranges.at(-1);
-  if (before?.segmentId === segmentId && before.last + 1 === first) {
+  if (before?.segmentId === segmentId) {
     ranges[ranges.length - 1] = { ...before, last };
   } else ranges.push({ segmentId, first, last });
 }

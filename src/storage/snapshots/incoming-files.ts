@@ -30,8 +30,9 @@ import type { LogOwner } from '../log/log-walk.js';
 import {
   foreignSegments,
   foreignSegmentsFrom,
+  isForeign,
+  loadManifest,
   rangesFrom,
-  readManifest,
 } from '../segments/manifest.js';
 import { readWhole, segmentPath } from '../segments/segment-files.js';
 import { decodeSegmentHeader } from '../segments/segment-header.js';
@@ -243,7 +244,7 @@ export function dropIncoming(
     disk.list(incoming, (_error, files) => {
       disk.list(logDirectory, (listError, names) => {
         if (listError !== null) return done();
-        readManifest({ disk, directory: logDirectory, checksum }, (fault, manifest) => {
+        loadManifest({ disk, directory: logDirectory, checksum }, (fault, manifest) => {
           if (fault !== null) return done();
           const segments = foreignSegments(names, manifest);
           const paths = segments.map((id) => segmentPath(logDirectory, id));
@@ -260,10 +261,10 @@ function findEntries(order: IncomingOrder, found: Found, isKnown: boolean, done:
   const { disk, checksum } = folder;
   disk.list(logDirectory, (error, names) => {
     if (error !== null) return done(error);
-    readManifest({ disk, directory: logDirectory, checksum }, (fault, manifest) => {
+    loadManifest({ disk, directory: logDirectory, checksum }, (fault, manifest) => {
       if (fault !== null) return done(fault);
       const ids = foreignSegments(names, manifest);
-      const archived = manifest?.archive.map(({ segmentId }) => segmentId) ?? [];
+      const archived = manifest?.archive.map(({ segmentId }) => segmentId).filter(isForeign) ?? [];
       found.nextSegment = Math.max(foreignSegmentsFrom - 1, ...ids, ...archived) + 1;
       const paths = ids.map((id) => segmentPath(logDirectory, id));
       if (!isKnown) return removeAll(disk, paths, () => done(null));

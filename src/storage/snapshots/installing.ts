@@ -98,8 +98,7 @@ function manifestOf(
 function within(ranges: readonly SegmentRange[], first: Index, last: Index): SegmentRange[] {
   return ranges
     .map((range) => {
-      const { segmentId } = range;
-      return { segmentId, first: Math.max(first, range.first), last: Math.min(last, range.last) };
+      return { ...range, first: Math.max(first, range.first), last: Math.min(last, range.last) };
     })
     .filter((range) => range.first <= range.last);
 }

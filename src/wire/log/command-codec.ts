@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
 import type { AuthChange } from '../../machine/commands/auth-commands.js';
 import type { Command } from '../../machine/commands/commands.js';
-import { leavesOf } from '../../machine/commands/key-commands.js';
+import { type KeyOp, leavesOf, type TxnOp } from '../../machine/commands/key-commands.js';
 import type { SessionTag } from '../../machine/commands/session-tag.js';
 import { commandFormats } from '../../machine/formats.js';
 import {
@@ -89,8 +89,8 @@ export interface RecordContent {
   readonly key: string | undefined;
 }
 
-/** Returns record `offset` (from 0) of a stream. @throws WireError when it does not exist. */
-export type RecordsOfCommand = (stream: string, offset: number) => RecordContent;
+/** Returns record `offset` (from 0) of a stream; null: `onlyRecords` has removed it. */
+export type RecordsOfCommand = (stream: string, offset: number) => RecordContent | null;
 
 /** Finds the records in an encoded command. @throws WireError as `decodeCommand` does. */
 export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
@@ -108,10 +108,36 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
     byStream.set(op.stream, records);
     for (const data of op.records) records.push({ data, key: op.key });
   }
-  return (stream, offset) => {
-    const found = byStream.get(stream)?.[offset];
-    if (found === undefined) throw new WireError(`no record ${offset} of the stream`);
-    return found;
+  return (stream, offset) => byStream.get(stream)?.[offset] ?? null;
+}
+
+/**
+ * Reduces a transaction to its appends to these streams. `recordsIn` finds their records as before,
+ * but the result must never be applied.
+ * @returns `bytes` itself if it is another command, or if nothing is saved.
+ * @throws WireError as `decodeCommand` does.
+ */
+export function onlyRecords(bytes: Uint8Array, streams: readonly string[]): Uint8Array {
+  const { txn, writeOnce } = commandFormats;
+  if (bytes[0] !== txn.code && bytes[0] !== writeOnce.code) return bytes;
+  const command = decodeCommand(bytes);
+  const write = command.op === 'writeOnce' ? command.write : command;
+  if (write.op !== 'txn') return bytes;
+  const reduced = encodeCommand({ ...onlyAppends(write, new Set(streams)), tag: null });
+  return reduced.length < bytes.length ? reduced : bytes;
+}
+
+/** The nesting stays, because one list of all appends might be longer than a list may be. */
+function onlyAppends({ success, failure }: TxnOp, streams: ReadonlySet<string>): TxnOp {
+  const kept = (op: KeyOp): readonly KeyOp[] => {
+    if (op.op === 'txn') return [onlyAppends(op, streams)];
+    return op.op === 'append' && streams.has(op.stream) ? [op] : [];
+  };
+  return {
+    op: 'txn',
+    compares: [],
+    success: success.flatMap(kept),
+    failure: failure.flatMap(kept),
   };
 }
 

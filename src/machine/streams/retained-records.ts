@@ -1,0 +1,116 @@
+/**
+ * The kept records of all streams at one applied entry, seen from the log: which entries hold them,
+ * and how many bytes they take in a range of entries. There may be many streams, so both answers
+ * come from generators that pause after a short time.
+ *
+ * Invariant: later commands change no answer. An entry without a kept record never has one again.
+ */
+
+import sortedBTree from 'sorted-btree';
+import type { Index } from '../../raft/types.js';
+import type { EntryRange } from './retained-ranges.js';
+import type { Stream } from './stream.js';
+
+/** Lookups in the indexes of streams between two pauses: about a millisecond. */
+const lookupsAtOnce = 1000;
+
+/** Approximate bytes in the log for an entry besides its records and the name of their stream, and
+ * for a record besides its payload. */
+const entryOverheadBytes = 40;
+const recordOverheadBytes = 4;
+
+/** A log entry with kept records. */
+export interface RetainedEntry {
+  readonly index: Index;
+  /** The streams that keep records of it; null: it was not applied yet, so any may. */
+  readonly streams: readonly string[] | null;
+}
+
+/** A view of the kept records. Memory: the streams that change while it exists are there twice. */
+export class RetainedRecords {
+  /** The last entry that was applied when the view was taken. */
+  readonly index: Index;
+  readonly #streams: { values(): Iterable<Stream> };
+
+  /** @param streams frozen ones. */
+  constructor(streams: { values(): Iterable<Stream> }, index: Index) {
+    this.#streams = streams;
+    this.index = index;
+  }
+
+  /** Yields the entries of a range that hold kept records, in ascending order. Null is a pause. */
+  *entries({ first, last }: EntryRange): Generator<RetainedEntry | null, void> {
+    /** Each stream, under its next entry. */
+    const queue = new sortedBTree.default<Index, Stream[]>(undefined, (a, b) => a - b);
+    const enqueue = (stream: Stream, from: Index): void => {
+      const index = entryFrom(stream, from);
+      if (index > last) return;
+      const others = queue.get(index);
+      if (others === undefined) queue.set(index, [stream]);
+      else others.push(stream);
+    };
+    let lookups = 0;
+    for (const stream of this.#streams.values()) {
+      enqueue(stream, first);
+      if (++lookups % lookupsAtOnce === 0) yield null;
+    }
+    for (let index = queue.minKey(); index !== undefined; index = queue.minKey()) {
+      const streams = queue.get(index) as Stream[];
+      queue.delete(index);
+      yield { index, streams: streams.map(({ name }) => name) };
+      for (const stream of streams) enqueue(stream, index + 1);
+    }
+    for (let index = Math.max(first, this.index + 1); index <= last; index++) {
+      yield { index, streams: null };
+    }
+  }
+
+  /**
+   * Estimates the bytes that the kept records of each range take in the log. Keys of records are
+   * not counted. The work grows with streams and ranges, but not with records.
+   * @param ranges ascending, without overlaps.
+   * @returns bytes for each range; 0 exactly if it has no kept record.
+   */
+  *measure(ranges: readonly EntryRange[]): Generator<null, readonly number[]> {
+    const bytes = ranges.map(() => 0);
+    let lookups = 0;
+    for (const stream of this.#streams.values()) {
+      for (let from = 0; from !== Number.POSITIVE_INFINITY; ) {
+        const at = firstReaching(ranges, entryFrom(stream, from));
+        const range = ranges[at];
+        if (range !== undefined) bytes[at] = (bytes[at] as number) + bytesWithin(stream, range);
+        from = range === undefined ? Number.POSITIVE_INFINITY : range.last + 1;
+        if (++lookups % lookupsAtOnce === 0) yield null;
+      }
+    }
+    return bytes;
+  }
+}
+
+/** The first entry at or after `index` with a kept record of the stream; infinite: none. */
+function entryFrom(stream: Stream, index: Index): Index {
+  return stream.locate(stream.seqFrom(index), 1)[0]?.index ?? Number.POSITIVE_INFINITY;
+}
+
+function bytesWithin(stream: Stream, { first, last }: EntryRange): number {
+  const fromSeq = stream.seqFrom(first);
+  const toSeq = stream.seqFrom(last + 1);
+  const records = toSeq - fromSeq;
+  if (records === 0) return 0;
+  const payload = stream.bytesBefore(toSeq) - stream.bytesBefore(fromSeq);
+  const entries = Math.min(records, last - first + 1);
+  const entryBytes = entryOverheadBytes + stream.name.length;
+  return payload + records * recordOverheadBytes + entries * entryBytes;
+}
+
+/** Position of the first range that ends at or after `index`; their number if there is none. */
+function firstReaching(ranges: readonly EntryRange[], index: Index): number {
+  let low = 0;
+  let high = ranges.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((ranges[middle] as EntryRange).last < index) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,140 @@
+/**
+ * The archive of a log: entries up to its base, in segments that are kept only for their stream
+ * records. A start does not read them. The first read of a segment scans it for its batches, and
+ * the indexes of recently used segments stay in memory. Damage here only affects records. It is
+ * reported to their readers, and the log itself remains intact.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { Index } from '../../raft/types.js';
+import { type Disk, type DiskError, inSequence, stepsOf } from '../disk/disk.js';
+import type { ArchivedSegment } from '../segments/manifest.js';
+import { segmentPath } from '../segments/segment-files.js';
+import type { SegmentIndex, SegmentRange } from '../segments/segment-index.js';
+import { scanArchived } from '../segments/segment-scan.js';
+import type { ArchiveFile, RecordsDone } from './log-store.js';
+import { nothingFor, readScattered, type WantedEntries } from './scattered-reader.js';
+import type { BatchFiles } from './wal-reader.js';
+
+interface ArchiveDeps extends BatchFiles {
+  readonly disk: Disk;
+}
+
+/** Number of archived ranges whose index stays in memory. One takes kilobytes, or 2 MB if all
+ * batches have the smallest size. */
+const knownMax = 16;
+
+/** The index of a range, the damage found in it, or the callbacks that wait for either. */
+type Known =
+  | { readonly index: SegmentIndex }
+  | { readonly error: DiskError }
+  | { readonly waiting: ((error: DiskError | null, index: SegmentIndex | null) => void)[] };
+
+/** Finds and reads the files of the archive. */
+export class LogArchive {
+  readonly #deps: ArchiveDeps;
+  #ranges: readonly ArchivedSegment[];
+  /** By segment id, in the order of last use. */
+  readonly #known = new Map<number, Known>();
+  /** The lengths of the files, which never change. */
+  readonly #sizes = new WeakMap<ArchivedSegment, number>();
+
+  constructor(ranges: readonly ArchivedSegment[], deps: ArchiveDeps) {
+    this.#ranges = ranges;
+    this.#deps = deps;
+  }
+
+  /** The archived ranges in order, each in one segment. */
+  get ranges(): readonly ArchivedSegment[] {
+    return this.#ranges;
+  }
+
+  /** Replaces the archived ranges. */
+  replace(ranges: readonly ArchivedSegment[]): void {
+    this.#ranges = ranges;
+    const ids = new Set(ranges.map(({ segmentId }) => segmentId));
+    for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
+  }
+
+  /** Lists the files with their lengths. */
+  list(done: (files: readonly ArchiveFile[]) => void): void {
+    const { disk, directory } = this.#deps;
+    const ranges = this.#ranges;
+    const unknown = ranges.filter((range) => !this.#sizes.has(range));
+    const steps = stepsOf(unknown, (range, next) => {
+      disk.size(segmentPath(directory, range.segmentId), (error, bytes) => {
+        if (error === null) this.#sizes.set(range, bytes);
+        next(null);
+      });
+    });
+    inSequence(steps, () => {
+      done(ranges.map((range) => ({ ...range, bytes: this.#sizes.get(range) ?? 0 })));
+    });
+  }
+
+  /** Whether an entry is within an archived range. */
+  holds(index: Index): boolean {
+    return this.#find(index) !== null;
+  }
+
+  /** See `LogStore.readRecords`. The first entry must be within an archived range. */
+  read(wanted: WantedEntries, done: RecordsDone): void {
+    const range = this.#find(wanted.indexes[0] as Index);
+    assert(range !== null, 'the archive is asked for what it holds');
+    const { first, last } = range;
+    this.#load(range, (error, batches) => {
+      if (batches !== null) {
+        return readScattered(this.#deps, { batches, first, last }, wanted, done);
+      }
+      const lost = nothingFor(wanted.indexes, (index) => index >= first && index <= last);
+      done(error, lost);
+    });
+  }
+
+  #find(index: Index): SegmentRange | null {
+    let low = 0;
+    let high = this.#ranges.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#ranges[middle] as SegmentRange).last < index) low = middle + 1;
+      else high = middle;
+    }
+    const range = this.#ranges[low];
+    return range !== undefined && range.first <= index ? range : null;
+  }
+
+  #load(
+    range: SegmentRange,
+    done: (error: DiskError | null, index: SegmentIndex | null) => void,
+  ): void {
+    const { segmentId } = range;
+    const known = this.#known.get(segmentId);
+    if (known !== undefined) {
+      this.#known.delete(segmentId);
+      this.#known.set(segmentId, known);
+      if ('waiting' in known) known.waiting.push(done);
+      else if ('index' in known) done(null, known.index);
+      else done(known.error, null);
+      return;
+    }
+    const waiting = [done];
+    this.#known.set(segmentId, { waiting });
+    scanArchived(range, this.#deps, (error, index) => {
+      if (index !== null) this.#learn(segmentId, { index });
+      // Other errors may pass, so they are not remembered.
+      else if (error?.code === 'DAMAGED') this.#learn(segmentId, { error });
+      else this.#known.delete(segmentId);
+      for (const each of waiting) each(error, index);
+    });
+  }
+
+  #learn(segmentId: number, known: Known): void {
+    // The range may have been removed meanwhile.
+    if (!this.#known.has(segmentId)) return;
+    this.#known.set(segmentId, known);
+    for (const [oldest, held] of this.#known) {
+      if (this.#known.size <= knownMax) return;
+      if (!('waiting' in held)) this.#known.delete(oldest);
+    }
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Reads single entries of a segment for their records. They may be far apart in the log, and the
+ * segment may lack the entries between them. One call makes one read of the disk, for the batches
+ * that are close together there.
+ *
+ * Invariant: an entry is returned only from a batch whose checksums are right.
+ */
+
+import type { Entry, Index } from '../../raft/types.js';
+import { decodeEntries, EntryCursor } from '../../wire/log/entry-codec.js';
+import { batchHeaderBytes, decodeSections } from '../segments/batch.js';
+import type { SegmentIndex } from '../segments/segment-index.js';
+import type { IndexRange, RecordsDone } from './log-store.js';
+import { type BatchFiles, validateBatch } from './wal-reader.js';
+
+/** Batches further apart than this are read separately, bytes: a read costs about as much. */
+const gapBytesMax = 32 * 1024;
+
+/** A segment, and the entries that are to be taken from it. */
+export interface IndexedSegment extends IndexRange {
+  readonly batches: SegmentIndex;
+}
+
+/** What to read. See `LogStore.readRecords`. */
+export interface WantedEntries {
+  readonly indexes: readonly Index[];
+  readonly bytesMax: number;
+}
+
+/** A batch, and the wanted entries in it. */
+interface WantedBatch {
+  readonly offset: number;
+  readonly length: number;
+  readonly first: Index;
+  readonly last: Index;
+  readonly indexes: Index[];
+}
+
+/** Reads the first of the wanted entries, which must be in the segment's range, and those after it
+ * that are near. */
+export function readScattered(
+  files: BatchFiles,
+  segment: IndexedSegment,
+  wanted: WantedEntries,
+  done: RecordsDone,
+): void {
+  const { segmentId } = segment.batches;
+  const { batches, start, end } = nearBatches(segment, wanted);
+  const memory = new Uint8Array(end - start);
+  files.pool.read(segmentId, memory, start, (readError) => {
+    // The error may concern only a later batch.
+    if (readError !== null && batches.length > 1) {
+      return readScattered(files, segment, { ...wanted, bytesMax: 0 }, done);
+    }
+    const entries: (Entry | null)[] = [];
+    for (const batch of batches) {
+      const slice = { ...batch, at: batch.offset - start };
+      const error = readError ?? validateBatch(files, memory, slice, { segmentId, ...batch });
+      if (error !== null && entries.length > 0) break;
+      if (error !== null) return done(error, nothingFor(batch.indexes));
+      const found = entriesIn(memory.subarray(slice.at, slice.at + slice.length), batch.indexes);
+      for (const index of batch.indexes) entries.push(found.get(index) ?? null);
+    }
+    done(null, entries);
+  });
+}
+
+/** One null for each of the first indexes that `isAffected`. */
+export function nothingFor(
+  indexes: readonly Index[],
+  isAffected: (index: Index) => boolean = () => true,
+): readonly null[] {
+  const other = indexes.findIndex((index) => !isAffected(index));
+  return Array<null>(other < 0 ? indexes.length : other).fill(null);
+}
+
+/** The batches of one read, in the order of the wanted entries, and the bytes that they span. */
+function nearBatches(
+  { batches: all, first, last }: IndexedSegment,
+  { indexes, bytesMax }: WantedEntries,
+): { readonly batches: readonly WantedBatch[]; readonly start: number; readonly end: number } {
+  const batches: WantedBatch[] = [];
+  let start = Number.POSITIVE_INFINITY;
+  let end = 0;
+  for (const index of indexes) {
+    if (index < first || index > last) break;
+    const before = batches.at(-1);
+    if (before !== undefined && index >= before.first && index <= before.last) {
+      before.indexes.push(index);
+      continue;
+    }
+    const at = all.find(index);
+    const [offset, length] = [all.offsetAt(at), all.lengthAt(at)];
+    const bytes = Math.max(end, offset + length) - Math.min(start, offset);
+    const isFar = bytes > Math.min(bytesMax, end - start + gapBytesMax + length);
+    if (before !== undefined && isFar) break;
+    start = Math.min(start, offset);
+    end = start + bytes;
+    const until = at + 1 < all.count ? all.firstAt(at + 1) - 1 : last;
+    batches.push({ offset, length, first: all.firstAt(at), last: until, indexes: [index] });
+  }
+  return { batches, start, end };
+}
+
+/** Decodes those of these entries that a verified batch has. */
+function entriesIn(batch: Uint8Array, indexes: readonly Index[]): ReadonlyMap<Index, Entry | null> {
+  const found = new Map<Index, Entry | null>(indexes.map((index) => [index, null]));
+  const { entriesStart } = decodeSections(batch, batchHeaderBytes, batch.length);
+  const cursor = new EntryCursor(batch, entriesStart, batch.length);
+  while (cursor.next()) {
+    if (!found.has(cursor.index)) continue;
+    found.set(cursor.index, decodeEntries(batch, cursor.start, cursor.end)[0] as Entry);
+  }
+  return found;
+}
