@@ -62,12 +62,15 @@ export function validateBatch(
   return damageError({ file, offset, entries, reason: 'a checksum is wrong' });
 }
 
+/** Finds the batches of consecutive entries. */
+export type BatchLookup = Pick<LogIndex, 'segmentOf' | 'lastOf'>;
+
 /** Reader of one log. */
 export class WalReader {
-  readonly #index: LogIndex;
+  readonly #index: BatchLookup;
   readonly #files: BatchFiles;
 
-  constructor(index: LogIndex, files: BatchFiles) {
+  constructor(index: BatchLookup, files: BatchFiles) {
     this.#index = index;
     this.#files = files;
   }
