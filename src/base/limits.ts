@@ -57,6 +57,9 @@ export const idempotencyKeyBytesMax = 4096 + 512;
 /** How long an idempotency key is kept, unless its write states a time, milliseconds. */
 export const idempotencyMillisDefault = 24 * 3_600_000;
 
+/** The longest such time, milliseconds: a week. Before that, a key ends only with its user. */
+export const idempotencyMillisMax = 7 * idempotencyMillisDefault;
+
 /** Longest name of a lock or an election, bytes of UTF-8. */
 export const lockNameBytesMax = 255;
 

@@ -44,7 +44,7 @@ const formats = {
   sessions: { ...sessionFormat, rows: { ...sessionFormat.rows, reply: keptReply } },
   streams: streamFormat,
   groups: groupFormat,
-  idempotency: idempotencyFormat(anyReply),
+  idempotency: idempotencyFormat,
   auth: authFormat,
   znodes: znodeFormat,
   version: versionFormat,

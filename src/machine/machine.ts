@@ -20,6 +20,7 @@ import type {
   Term,
 } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
+import { LeaseHolders } from './auth/lease-holders.js';
 import { StoredBytes } from './auth/stored-bytes.js';
 import { Alarms } from './cluster/alarms.js';
 import { MemberListings } from './cluster/member-listings.js';
@@ -117,6 +118,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly znodes: Znodes;
   readonly auth: Auth;
   readonly stored: StoredBytes;
+  readonly holders: LeaseHolders;
   readonly timed: readonly Timed[];
   readonly version = new VersionActive();
   timeMillis = 0;
@@ -134,6 +136,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     this.znodes = new Znodes(this);
     this.auth = new Auth(this, (name) => this.stored.of(name));
     this.stored = new StoredBytes(this);
+    this.holders = new LeaseHolders(this);
+    this.leases.listener = this.holders;
     this.timed = [this.groups, this.idempotency, this.znodes];
   }
 
@@ -493,7 +497,8 @@ export class Machine {
     const caller = this.#callerFor(tag);
     const fault = this.#fault(command, caller);
     if (fault !== null) return refusedWith(meta, fault);
-    const { idempotency } = this.#parts;
+    const { idempotency, holders } = this.#parts;
+    holders.actor = caller?.name;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     return part.apply(meta, command as never);

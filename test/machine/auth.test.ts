@@ -335,6 +335,34 @@ test('a session of ZooKeeper cannot go on once its user may not have its ephemer
   }
 });
 
+test('a session of ZooKeeper with two users needs one of them for each ephemeral node', () => {
+  const users = new Users({ access: 'write', ...named('znodes', '/a') });
+  const permission = { access: 'write', ...named('znodes', '/b') } as const;
+  users.change({ kind: 'addUser', user: 'bob', hash: null });
+  users.change({ kind: 'addRole', role: 'b' });
+  users.change({ kind: 'grantPermission', role: 'b', permission });
+  users.change({ kind: 'grantRole', user: 'bob', role: 'b' });
+  const { sessions } = users.enable().machine.znodes;
+  const acl = [{ permissions: 31, scheme: 'world', id: 'anyone' }];
+  const asked = { password: new Uint8Array(16), timeoutMillis: 4000, lastZxid: 0 };
+  const requests: readonly ZnodeRequest[] = [
+    { op: 'connect', ...asked, identities: [], caller: users.ann },
+    { op: 'create', path: '/a', data: null, acl, mode: 1, ttlMillis: 0 },
+    { op: 'auth', identities: [], caller: { name: 'bob', passwordIndex: 0 } },
+    { op: 'create', path: '/b', data: null, acl, mode: 1, ttlMillis: 0 },
+  ];
+  for (const [sequence, request] of requests.entries()) {
+    const [session = 0] = sessions.keys();
+    const writes = [{ session, attachment: 1, sequence, request }];
+    users.apply({ op: 'writeZnodes', tag: null, isFull: false, writes });
+  }
+  const [id = 0] = sessions.keys();
+  assert.is(users.machine.znodes.tree.totals.ephemerals, 2);
+  assert.is(restored(users.machine).znodes.isRevoked(id), false);
+  users.change({ kind: 'revokeRole', user: 'ann', role: 'app' });
+  assert.is(restored(users.machine).znodes.isRevoked(id), true);
+});
+
 test('a lease that holds records needs the permissions of their consumer', () => {
   const toGroup = { access: 'write', ...named('groups', 'g') } as const;
   const users = new Users({ access: 'readWrite', ...named('streams', 's') }, toGroup).enable();

@@ -22,6 +22,7 @@ import { type StateRow, StateRowError } from '../../src/machine/snapshot/state-r
 import { allows, permission } from '../../src/machine/znodes/acl.js';
 import { ephemeralLoadMax } from '../../src/machine/znodes/znode-ops.js';
 import { sequenceSuffix } from '../../src/machine/znodes/znode-path.js';
+import type { Znodes } from '../../src/machine/znodes/znodes.js';
 import { Bench, text } from './fixtures.js';
 import { timeCheckpoint } from './time-checkpoint.js';
 
@@ -286,6 +287,26 @@ test('a new cluster ends all sessions, and its zxids continue far above', () => 
   assert.is(tree.connect({ lastZxid: 1e9 }), zkError.sessionExpired);
 });
 
+test('a new cluster deletes the nodes of many sessions in steps, and they fence nothing', () => {
+  const tree = new Tree();
+  for (const name of ['a', 'b', 'c']) {
+    tree.session = 0;
+    tree.connect();
+    tree.write(ephemerals(name, ephemeralLoadMax));
+  }
+  const [path = ''] = tree.book.tree.ephemerals.pathsOf(tree.session);
+  const claim = { key: text(path), createRevision: tree.book.zxid, isZnode: true };
+  const claimError = () => (tree.book as Znodes).claimFault(claim as never)?.code;
+  assert.is(claimError(), undefined);
+  tree.machine.beginAnew(0);
+  const left = () => tree.book.tree.totals.ephemerals;
+  assert.equal([tree.book.sessions.size, left(), claimError()], [0, 500, 'FENCED']);
+  tree.pass(2);
+  assert.is(left(), 250);
+  tree.pass(0);
+  assert.equal([left(), tree.machine.leases.hasFresh], [0, false]);
+});
+
 test('the configuration node shows the newest configuration that was written', () => {
   const tree = new Tree();
   assert.ok(tree.book.isConfigOld);
@@ -400,6 +421,16 @@ test('one command may set only so many quotas that it scans 100,000 rows', () =>
   assert.is(tree.write({ op: 'multi', ops }), zkError.none);
   assert.is(tree.write(setting(101)), zkError.quotaExceeded);
   assert.is(tree.write(setting(100)), zkError.none);
+});
+
+test('one multi cannot load any number of long ACLs', () => {
+  const tree = new Tree();
+  const long = (at: number) => ({ permissions: at, scheme: 'sasl', id: 'a'.repeat(1000) });
+  const acl = [...open, ...Array.from({ length: 60 }, (_, at) => long(at))];
+  const paths = Array.from({ length: 150 }, (_, at) => `/${at}`);
+  for (const path of paths) tree.write(create(path, { acl }));
+  assert.is(tree.write({ op: 'multi', ops: paths.map(set) }), zkError.quotaExceeded);
+  assert.is(tree.write({ op: 'multi', ops: paths.map(() => set('/0')) }), zkError.none);
 });
 
 test.run();

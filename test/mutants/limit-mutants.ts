@@ -27,10 +27,26 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'limit-znode-removal-missed',
     file: 'src/machine/znodes/znode-tree.ts',
-    from: 'this.beforeChange?.(node.path);\n    this.#release(node.value);\n    this.#replace',
-    to: 'this.#release(node.value);\n    this.#replace',
+    from: 'if (isResized) this.beforeChange?.(path);',
+    to: 'if (isResized && after) this.beforeChange?.(path);',
     killer: counted,
     why: 'a restarted server applies a write that the others refuse',
+  },
+  {
+    name: 'limit-replies-not-counted',
+    file: 'src/machine/auth/stored-bytes.ts',
+    from: 'this.#parts.idempotency.bytesOf(name) + ',
+    to: '',
+    killer: { file: 'machine/user-holdings.test.ts', test: 'stored replies count' },
+    why: 'a user fills the cluster with the replies of idempotent writes',
+  },
+  {
+    name: 'limit-leases-not-counted',
+    file: 'src/machine/leases/leases.ts',
+    from: 'this.listener?.granted(given);',
+    to: '',
+    killer: { file: 'machine/user-holdings.test.ts', test: 'cannot take all leases' },
+    why: 'one user takes all leases, and nobody else gets a lock',
   },
   {
     name: 'limit-watches-per-connection',

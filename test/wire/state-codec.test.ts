@@ -58,13 +58,6 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({ kind: fc.constant('trim' as const), recordIndex: counter, index: counter }),
   fc.record({ kind: fc.constant('recordKey' as const), key: label, seqs: ids }),
   fc.record({
-    kind: fc.constant('idempotencyKey' as const),
-    key: bytes,
-    ttlMillis: counter,
-    endMillis: limit,
-    reply,
-  }),
-  fc.record({
     kind: fc.constant('keys' as const),
     revision: counter,
     compactedRevision: counter,

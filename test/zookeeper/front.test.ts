@@ -384,4 +384,31 @@ test('damaged requests cause no error in the server, and leave no memory behind'
   assert.ok(stage.leader.znodes.tree.totals.count > 10, 'many requests were still valid');
 });
 
+test('long lists of children show the state of their request, however many clients ask', () => {
+  const stage = new FrontStage();
+  const writer = stage.two.connect();
+  const names = Array.from({ length: 1200 }, (_, at) => `${at}é`.padEnd(1000, '-')).sort();
+  stage.ask(
+    writer,
+    ...['', ...names.map((name) => `/${name}`)].map(
+      (below) => ({ op: 'create', path: `/a${below}` }) as const,
+    ),
+  );
+  // There are more readers than lists at a time.
+  const seen = Array.from({ length: 6 }, () => {
+    const [client, answers] = [stage.one.connect(), [] as unknown[]];
+    return { client, answers };
+  });
+  for (const { client, answers } of seen) {
+    client.send({ op: 'getChildren2', path: '/a' }, (answer) => answers.push(answer.names));
+    client.send({ op: 'exists', path: '/a' }, (answer) => answers.push(answer.error));
+  }
+  stage.clock.settle();
+  for (const { answers } of seen) assert.equal(answers, [names, 0]);
+  const last = { op: 'delete', path: `/a/${names.at(-1)}`, version: -1 } as const;
+  const list = { op: 'getChildren', path: '/a' } as const;
+  const [before, , after] = stage.ask(writer, list, last, list);
+  assert.equal([before?.names, after?.names], [names, names.slice(0, -1)]);
+});
+
 test.run();

@@ -70,11 +70,12 @@ class Rights {
   }
 }
 
-/** The parts of the machine that know what depends on a lease. */
+/** The parts of the machine that know what depends on a lease or on a user. */
 interface AuthParts {
   readonly leases: LeaseBook;
   readonly groups: Pick<Groups, 'heldBy'>;
   readonly znodes: Pick<ZnodeBook, 'sessions'>;
+  readonly idempotency: { forget(user: string): void };
 }
 
 /** See the head of the file. */
@@ -104,6 +105,7 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     if (fault === null) {
       this.#state = draft;
       this.#rights.clear();
+      if (change.kind === 'deleteUser') this.#parts.idempotency.forget(change.user);
     }
     return { kind: 'authChanged', fault, index, term };
   }

@@ -12,11 +12,13 @@ import { type AuthState, root, type User } from '../commands/auth-commands.js';
 import { byteText } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
+import type { Idempotency } from '../idempotency/idempotency.js';
 import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import type { Streams } from '../streams/streams.js';
 import { totalsOf, type Znode } from '../znodes/znode.js';
 import type { Znodes } from '../znodes/znodes.js';
+import type { LeaseHolders } from './lease-holders.js';
 import { type Sized, SpanTotals } from './span-totals.js';
 
 /** The parts of the machine that are measured, and the users. */
@@ -25,6 +27,8 @@ interface Parts {
   readonly store: KeyValues;
   readonly streams: Streams;
   readonly znodes: Znodes;
+  readonly idempotency: Idempotency;
+  readonly holders: LeaseHolders;
 }
 
 const spaces = ['keys', 'streams', 'znodes'] as const;
@@ -52,7 +56,9 @@ export class StoredBytes {
     if (!this.#parts.auth.state.limits.get(name)?.storedBytes) return null;
     this.#follow();
     const spans = this.#spans.get(name) ?? [];
-    return spans.reduce((sum, [space, span]) => sum + this.#totals[space].of(span), 0);
+    // These have no names that a permission could cover.
+    const own = this.#parts.idempotency.bytesOf(name) + this.#parts.holders.bytesOf(name);
+    return spans.reduce((sum, [space, span]) => sum + this.#totals[space].of(span), own);
   }
 
   /** Whether a user has reached the limit. */
@@ -63,6 +69,13 @@ export class StoredBytes {
 
   /** Why the limit of a user forbids a command, or null. */
   fault(name: string, command: Command | WriteOp): ErrorInfo | null {
+    const { holders, idempotency } = this.#parts;
+    const error = holders.validate(name, command) ?? this.#validateBytes(name, command);
+    // A repeat stores nothing, and its client must learn that the first write was applied.
+    return error && command.op === 'writeOnce' && !idempotency.isNew(command, name) ? null : error;
+  }
+
+  #validateBytes(name: string, command: Command | WriteOp): ErrorInfo | null {
     const { limits } = this.#parts.auth.state;
     if (limits.size === 0 || !storesData(command) || !this.isFull(name)) return null;
     const used = `${this.of(name)} bytes, and the limit is ${limits.get(name)?.storedBytes}`;
@@ -98,10 +111,11 @@ export class StoredBytes {
 }
 
 function storesData(command: Command | WriteOp): boolean {
-  const write = command.op === 'writeOnce' ? command.write : command;
+  // The reply is stored, and that of a deletion can contain the deleted values.
+  if (command.op === 'writeOnce') return true;
   const stores = ({ op }: { readonly op: string }) =>
     op === 'put' || op === 'add' || op === 'append';
-  return write.op === 'txn' ? leavesOf(write).some(stores) : stores(write);
+  return command.op === 'txn' ? leavesOf(command).some(stores) : stores(command);
 }
 
 function writable({ roles }: AuthState, user: User): readonly (readonly [Space, KeySpan])[] {
@@ -149,11 +163,7 @@ function znodesOf({ znodes }: Parts): Sized {
   return {
     textOf,
     sizeOf: (path) => sizeOf(znodes.tree.find(path)),
-    each: (_, take) =>
-      znodes.tree.ascend('', (node) => {
-        take(node.path, sizeOf(node));
-        return true;
-      }),
+    measure: (span) => znodes.tree.bytesIn(span),
   };
 }
 

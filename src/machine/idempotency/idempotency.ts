@@ -3,105 +3,183 @@
  * program repeats it. The repeat gets the reply of the first write. A write that is refused, or a
  * transaction that only reads, does not use up its key.
  *
- * Invariant: a key is kept for its whole duration. If memory is short, new writes are refused; no
- * key is dropped early.
- * Source: docs/adr/0066-idempotency-keys-last-for-a-time.md.
+ * Each user has its own keys, under a number, its *owner*. A new user with the name of a deleted
+ * one gets another. The rows, besides those of the deadlines:
+ *
+ *     table · "k" · owner · key → the reply
+ *     table · "u" · user        → its owner
+ *     table · "b" · owner       → the bytes of its keys; without an owner: of all
+ *     table · "x" · owner       → nothing: its user was deleted, and its keys are being removed
+ *
+ * Invariant: a key is kept for its whole duration, unless its user is deleted. If space is short,
+ * new writes are refused; no key is dropped early.
+ * Source: docs/adr/0066-idempotency-keys-last-for-a-time.md; docs/adr/0119.
  */
 
-import { idempotencyKeyBytesMax, leaseTtlMillisMax } from '../../base/limits.js';
-import { utf8Bytes } from '../../base/utf8.js';
-import { byteText, textBytes } from '../commands/byte-text.js';
+import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
+import { type ByteText, byteText, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import type { KeyResult, WriteOp } from '../commands/key-commands.js';
 import { refused } from '../commands/refused.js';
-import { type Deadline, Deadlines, type Timed } from '../deadlines.js';
-import { replyBytes } from '../sessions/sessions.js';
-import { type IdempotencyRow, StateRowError } from '../snapshot/state-rows.js';
+import type { Timed } from '../deadlines.js';
+import { reply as replyFormat } from '../formats.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import { addToCounter, counterAt } from '../store/counters.js';
+import { decodeRow, encodeRow, noValue } from '../store/row-values.js';
+import { type Rows, rowsIn } from '../store/rows.js';
+import { StoredDeadlines } from '../store/stored-deadlines.js';
+import { numberKey, table, withPrefix } from '../store/tables.js';
 
-/** Estimated bytes of an idempotency key in V8, without its text and the values in its reply. */
-const keyCost = 450;
+/** Estimated bytes of the three rows of a key, without its text and its reply. */
+const keyCost = 150;
 
-interface UsedKey extends Deadline<string> {
-  readonly reply: Reply;
-}
+/** One time checkpoint removes no further key after this many bytes: at most about 5,000 keys. */
+const removedBytesMax = 1024 * 1024;
 
-/** The part of the machine that executes writes. */
+/** The length of an owner in a key. */
+const ownerChars = 8;
+
+const replies = `${table.replies}k`;
+const users = `${table.replies}u`;
+const sizes = `${table.replies}b`;
+const deleted = `${table.replies}x`;
+
+const outOfRange =
+  `an idempotency key has at most ${idempotencyKeyBytesMax} bytes, and lasts from 1 to ` +
+  `${idempotencyMillisMax} ms: use a shorter one`;
+
+/** The parts of the machine that execute writes, and keep the rows. */
 interface IdempotencyParts {
+  readonly rows: Rows;
   readonly keys: {
     write(meta: ApplyMeta, op: WriteOp): Reply;
     prepare(op: WriteOp, isAdmitted: () => boolean): Iterator<void> | null;
   };
 }
 
-/** The idempotency keys of a machine. */
-export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> {
-  readonly deadlines = new Deadlines<UsedKey>();
+/** The idempotency keys of a machine. The id of one is its owner and its text. */
+export class Idempotency implements Timed, StatePart<WriteOnce> {
   readonly #parts: IdempotencyParts;
+  readonly #rows: Rows;
+  readonly #deadlines: StoredDeadlines;
+  /** What the rows say, for frequent readers. */
   #bytes = 0;
+  #hasDeletedUsers = false;
 
   constructor(parts: IdempotencyParts) {
     this.#parts = parts;
+    this.#rows = parts.rows;
+    this.#deadlines = new StoredDeadlines(parts.rows, table.replyDeadlines);
+  }
+
+  /** The keys of deleted users are due at once. */
+  get deadlines(): Timed['deadlines'] {
+    return this.#hasDeletedUsers ? { hasFresh: true, nextEndMillis: 0 } : this.#deadlines;
+  }
+
+  get weight(): Weight {
+    return { heap: 0, total: this.#bytes };
   }
 
   /** @param user each has its own keys, or one could get the replies of another. @default none */
   apply(meta: ApplyMeta, command: WriteOnce, user?: string): Reply {
-    const { ttlMillis, write } = command;
-    const id = idOf(command, user);
-    if (id === null) {
-      return refused(meta, 'BAD_REQUEST', 'an idempotency key or its duration is out of range');
-    }
-    const first = this.deadlines.get(id);
-    if (first !== undefined) return first.reply;
-    const reply = this.#parts.keys.write(meta, write);
+    if (!isInRange(command)) return refused(meta, 'BAD_REQUEST', outOfRange);
+    const first = this.#replyOf(command, user);
+    if (first !== null) return decodeRow(replyFormat, first);
+    const reply = this.#parts.keys.write(meta, command.write);
     if (!hasWritten(reply)) return reply;
-    const used = { id, ttlMillis, endMillis: null, reply };
-    this.deadlines.set(used);
-    this.#bytes += bytesOf(used);
+    const owner = this.#ownerOf(user) || addToCounter(this.#rows, userKey(user), meta.index);
+    const id = numberKey(owner) + byteText(command.key);
+    const row = encodeRow(replyFormat, reply);
+    this.#rows.put(replies + id, row);
+    this.#deadlines.set(id, command.ttlMillis);
+    this.#count(id, bytesOf(id, row));
     return reply;
   }
 
   /** Whether `apply` would execute the write. */
   isNew(command: WriteOnce, user?: string): boolean {
-    const id = idOf(command, user);
-    return id !== null && this.deadlines.get(id) === undefined;
+    return isInRange(command) && this.#replyOf(command, user) === null;
   }
 
   prepare({ write }: WriteOnce, isAdmitted: () => boolean): Iterator<void> | null {
     return this.#parts.keys.prepare(write, isAdmitted);
   }
 
-  get weight(): Weight {
-    return { heap: this.#bytes, total: this.#bytes };
+  /** The bytes of a user's keys and their replies. */
+  bytesOf(user: string): number {
+    const owner = this.#ownerOf(user);
+    return owner === 0 ? 0 : counterAt(this.#rows, sizes + numberKey(owner));
+  }
+
+  /** A user is deleted. The next time checkpoints remove its keys. */
+  forget(user: string): void {
+    const owner = this.#ownerOf(user);
+    if (owner === 0) return;
+    this.#rows.delete(userKey(user));
+    this.#rows.put(deleted + numberKey(owner), noValue);
+    this.#hasDeletedUsers = true;
   }
 
   expire(uptimeMillis: number): void {
-    for (const used of this.deadlines.expire(uptimeMillis)) {
-      this.deadlines.delete(used.id);
-      this.#bytes -= bytesOf(used);
+    const bytesAfter = this.#bytes - removedBytesMax;
+    for (const id of this.#deadlines.expire(uptimeMillis)) {
+      this.#remove(id, this.#rows.get(replies + id) as Uint8Array);
+      if (this.#bytes <= bytesAfter) return;
     }
+    if (!this.#hasDeletedUsers) return;
+    for (const [mark] of rowsIn(this.#rows, withPrefix(deleted))) {
+      const own = withPrefix(replies + mark.slice(deleted.length));
+      for (const [key, row] of rowsIn(this.#rows, own)) {
+        this.#remove(key.slice(replies.length), row);
+        if (this.#bytes <= bytesAfter) return;
+      }
+      this.#rows.delete(mark);
+    }
+    this.#hasDeletedUsers = false;
   }
 
   freeze(): FrozenPart {
-    return { rows: rowsOf(this.deadlines.freeze()) };
+    return { rows: [] };
   }
 
-  restore({ key, ttlMillis, endMillis, reply }: IdempotencyRow): void {
-    const used = { id: byteText(key), ttlMillis, endMillis, reply };
-    if (!this.deadlines.restore(used)) throw new StateRowError('an idempotency key out of order');
-    this.#bytes += bytesOf(used);
+  restore(): void {}
+
+  restored(): void {
+    this.#bytes = counterAt(this.#rows, sizes);
+    this.#hasDeletedUsers = !rowsIn(this.#rows, withPrefix(deleted)).next().done;
   }
 
-  restored(): void {}
+  /** 0: the user has never had a key. */
+  #ownerOf(user: string | undefined): number {
+    return counterAt(this.#rows, userKey(user));
+  }
+
+  #replyOf({ key }: WriteOnce, user: string | undefined): Uint8Array | null {
+    return this.#rows.get(replies + numberKey(this.#ownerOf(user)) + byteText(key));
+  }
+
+  #remove(id: ByteText, row: Uint8Array): void {
+    this.#rows.delete(replies + id);
+    this.#deadlines.delete(id);
+    this.#count(id, -bytesOf(id, row));
+  }
+
+  #count(id: ByteText, bytes: number): void {
+    addToCounter(this.#rows, sizes + id.slice(0, ownerChars), bytes);
+    this.#bytes = addToCounter(this.#rows, sizes, bytes);
+  }
 }
 
-/** Null: the key or its duration is out of range. */
-function idOf({ key, ttlMillis }: WriteOnce, user: string | undefined): string | null {
-  if (key.length > idempotencyKeyBytesMax || ttlMillis < 1 || ttlMillis > leaseTtlMillisMax) {
-    return null;
-  }
-  const owner = user === undefined ? '' : byteText(utf8Bytes(`\0${user.length} ${user}`));
-  return owner + byteText(key);
+/** No user has an empty name. */
+function userKey(user = ''): string {
+  return users + utf8Text(user);
+}
+
+function isInRange({ key, ttlMillis }: WriteOnce): boolean {
+  return (
+    key.length <= idempotencyKeyBytesMax && ttlMillis >= 1 && ttlMillis <= idempotencyMillisMax
+  );
 }
 
 function hasWritten(result: Reply | KeyResult): boolean {
@@ -109,12 +187,6 @@ function hasWritten(result: Reply | KeyResult): boolean {
   return result.kind !== 'refused' && result.kind !== 'range';
 }
 
-function bytesOf({ id, reply }: UsedKey): number {
-  return keyCost + id.length + replyBytes(reply);
-}
-
-function* rowsOf(keys: Iterable<UsedKey>): Generator<IdempotencyRow> {
-  for (const { id, ttlMillis, endMillis, reply } of keys) {
-    yield { kind: 'idempotencyKey', key: textBytes(id), ttlMillis, endMillis, reply };
-  }
+function bytesOf(id: ByteText, reply: Uint8Array): number {
+  return keyCost + 3 * id.length + reply.length;
 }

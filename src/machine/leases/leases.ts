@@ -80,6 +80,8 @@ interface LeaseParts {
 
 /** The leases of a machine. */
 export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRow> {
+  /** Is told of each new lease, and of each that ends. */
+  listener: { granted(lease: LeaseId): void; ended(lease: LeaseId): void } | null = null;
   readonly #parts: LeaseParts;
   readonly #table = new Deadlines<Lease>();
   /** Leases of keys with a time to live that have lost their last key in this command. */
@@ -162,6 +164,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     const given = id === 0 ? this.#free(from) : id;
     assert(!this.exists(given), 'a lease is granted once');
     this.#table.set({ kind, id: given, ttlMillis, endMillis: null, isExtended: false });
+    this.listener?.granted(given);
     return given;
   }
 
@@ -187,6 +190,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     this.#table.delete(id);
     const count = this.#deleteKeys(id);
     assert(!this.#keys.has(id), 'the keys of a lease end with it');
+    this.listener?.ended(id);
     this.#parts.groups.release(id);
     this.#parts.znodes.release(id);
     return count;

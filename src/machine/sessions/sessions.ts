@@ -5,6 +5,7 @@
  * are stored until the client acknowledges them. All of this depends only on the log, so all
  * replicas delete the same replies.
  * Source: Raft thesis 6.3. When there are too many sessions, the least recently used one is closed.
+ * A user who has much of a limit loses its own sessions first, so that it cannot close all others.
  */
 
 import { assert } from '../../base/assert.js';
@@ -34,6 +35,9 @@ const sessionBytesMax = 8 * 1024 * 1024;
 /** Most such bytes of all sessions. Above it, sessions that store any are closed, the least
  * recently used first. */
 export const repliesBytesMax = 64 * 1024 * 1024;
+
+/** A user with more than this share of either limit loses its own sessions first. */
+const userShare = 1 / 4;
 
 /** Estimated bytes in V8 of each result and key-value pair in a list of a reply. */
 const resultCost = 100;
@@ -94,10 +98,9 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   register(id: Index, caller: Caller | null = null): void {
     assert(!this.#byId.has(id), 'a session is registered once');
     if (this.#byId.size >= sessionsMax) {
-      for (const oldest of this.#byId.keys()) {
-        this.close(oldest);
-        break;
-      }
+      const own = this.#sessionsOf(caller);
+      const [oldest] = own.length > userShare * sessionsMax ? own : this.#byId.values();
+      this.close((oldest as Session).id);
     }
     const epoch = this.#epoch;
     const kept = { firstKept: 1, replies: [], head: 0, bytes: 0 };
@@ -170,7 +173,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     forget(session, tag.acknowledgedBelow);
     this.#use(session);
     this.#bytes += session.bytes - before;
-    if (this.#bytes > repliesBytesMax) this.#makeSpace();
+    if (this.#bytes > repliesBytesMax) this.#makeSpace(session.caller);
   }
 
   /** Copies only the list of sessions. Each session is copied when it changes for the first time
@@ -235,11 +238,20 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   }
 
   /** Closes sessions with stored bytes, the least recently used first, until the limit is kept. */
-  #makeSpace(): void {
-    for (const session of this.#byId.values()) {
+  #makeSpace(caller: Caller | null): void {
+    const own = this.#sessionsOf(caller);
+    const ownBytes = own.reduce((sum, { bytes }) => sum + bytes, 0);
+    const first = ownBytes > userShare * repliesBytesMax ? own : [];
+    for (const session of [...first, ...this.#byId.values()]) {
       if (session.bytes > 0) this.close(session.id);
       if (this.#bytes <= repliesBytesMax) return;
     }
+  }
+
+  /** The sessions of a user, the least recently used first. Only a full table needs this. */
+  #sessionsOf(caller: Caller | null): readonly Session[] {
+    if (caller === null) return [];
+    return [...this.#byId.values()].filter((session) => session.caller?.name === caller.name);
   }
 
   /** Returns the session for a change. If it is frozen, a copy takes its place. */

@@ -6,8 +6,8 @@
  *
  * Order: policy · tombstones · history · listings · alarms · leases · keys and their versions ·
  * sessions, each with its replies · time checkpoints · streams, each with the rows that belong to
- * it · consumer groups, each with its open records · delays · idempotency keys · roles and users ·
- * znodes · the rows of the store.
+ * it · consumer groups, each with its open records · delays · roles and users ·
+ * ZooKeeper's sessions · the rows of the store.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
@@ -149,13 +149,6 @@ export interface DelayRow extends Deadline<string> {
   readonly seq: number;
 }
 
-/** An idempotency key with the reply of its write, by ascending key. */
-export interface IdempotencyRow extends Omit<Deadline<string>, 'id'> {
-  readonly kind: 'idempotencyKey';
-  readonly key: Uint8Array;
-  readonly reply: Reply;
-}
-
 /** The policy: always exactly one row, the first. */
 export type PolicyRow = { readonly kind: 'policy' } & PolicyState;
 
@@ -293,7 +286,6 @@ export type StateRow =
   | DelayRow
   | AuthRow
   | ZnodeRow
-  | IdempotencyRow
   | StoredRow;
 
 /** The state of a machine at one moment. It stays the same, whatever is applied later. */

@@ -31,6 +31,12 @@ export const table = {
   ephemerals: 'e',
   /** When containers and znodes with a time to live are deleted. */
   znodeDeadlines: 't',
+  /** Idempotency keys with their replies. */
+  replies: 'r',
+  /** When they end. */
+  replyDeadlines: 'q',
+  /** The leases of users with a limit. */
+  leaseHolders: 'o',
 } as const;
 
 /** The rows of these tables depend on how far a server has removed old versions of keys. So they

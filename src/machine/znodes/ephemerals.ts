@@ -6,9 +6,9 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
-import { u64 } from '../../wire/bytes/format.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
-import { decodeRow, encodeRow, noValue } from '../store/row-values.js';
+import { addToCounter, counterAt } from '../store/counters.js';
+import { noValue } from '../store/row-values.js';
 import { type Rows, rowsIn } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 import { loadOf, type Znode } from './znode.js';
@@ -23,8 +23,7 @@ export class Ephemerals {
 
   /** The work to delete a session's nodes: the sum of their `loadOf`. */
   loadOf(session: LeaseId): number {
-    const row = this.#rows.get(prefixOf(session));
-    return row === null ? 0 : decodeRow(u64, row);
+    return counterAt(this.#rows, prefixOf(session));
   }
 
   /** The paths of a session's nodes, sorted. The caller may delete those that it has received. */
@@ -52,9 +51,7 @@ export class Ephemerals {
     const growth = (after ? loadOf(path, after.acl) : 0) - (before ? loadOf(path, before.acl) : 0);
     if (growth === 0) return;
     const prefix = prefixOf(owner);
-    const load = this.loadOf(owner) + growth;
-    if (load === 0) this.#rows.delete(prefix);
-    else this.#rows.put(prefix, encodeRow(u64, load));
+    addToCounter(this.#rows, prefix, growth);
     if (before === undefined) this.#rows.put(prefix + utf8Text(path), noValue);
     else if (after === undefined) this.#rows.delete(prefix + utf8Text(path));
   }

@@ -14,6 +14,7 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
+import { heldBytes, type LeaseHolders } from '../auth/lease-holders.js';
 import { type AuthBook, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
@@ -104,6 +105,7 @@ interface ZnodeParts {
   readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'renew' | 'revoke'>;
   readonly rows: Rows;
   readonly auth: AuthBook & { writableZnodes(user: string, path: ByteText): KeySpan | null };
+  readonly holders: Pick<LeaseHolders, 'isFull' | 'add'>;
   readonly stored: { isFull(user: string): boolean };
   readonly members: { readonly newest: { readonly index: Index } | null };
   readonly policy: { readonly containerMillis: number };
@@ -291,11 +293,13 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     session.attachment = write.attachment;
     session.sequence = 0;
     this.#identify(session, request.identities, request.caller);
+    this.#hold(session);
     const timeoutMillis = leases.renew(session.id);
     this.listener?.connected(session, timeoutMillis);
   }
 
-  #connectError(id: LeaseId, { lastZxid, password, identities }: ConnectSession): ZkError {
+  #connectError(id: LeaseId, request: ConnectSession): ZkError {
+    const { lastZxid, password, identities, caller } = request;
     // The client has seen a state that this log does not lead to: it belongs to another cluster.
     if (lastZxid > this.#zxid) return zkError.connectionLoss;
     if (withIdentities([], identities) === null) return zkError.authFailed;
@@ -307,7 +311,19 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     }
     if (password.length !== passwordBytes) return zkError.badArguments;
     const isFull = this.sessions.size >= znodeSessionsMax || this.#parts.leases.size >= leasesMax;
-    return isFull ? zkError.quotaExceeded : zkError.none;
+    return isFull || this.#hasTooMany(caller, id) ? zkError.quotaExceeded : zkError.none;
+  }
+
+  /** Whether a user may not have this session, because of its other sessions and leases. */
+  #hasTooMany(caller: Caller | undefined, session: LeaseId): boolean {
+    const { auth, holders } = this.#parts;
+    const isChecked = caller !== undefined && auth.state.tokenKey !== null;
+    return isChecked && holders.isFull(caller.name, session);
+  }
+
+  /** Counts a session for its user, if it is the first one with a limit. */
+  #hold({ id, caller }: ZnodeSession): void {
+    if (caller !== undefined) this.#parts.holders.add(id, caller.name, heldBytes.session);
   }
 
   #write(
@@ -329,8 +345,12 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     if (request.op === 'close') this.#parts.leases.revoke(session.id);
     else if (request.op === 'auth') {
       const identities = withIdentities(session.identities, request.identities);
-      if (identities === null) error = zkError.authFailed;
-      else this.#identify(session, identities, request.caller ?? session.caller);
+      if (identities === null || this.#hasTooMany(request.caller, session.id)) {
+        error = zkError.authFailed;
+      } else {
+        this.#identify(session, identities, request.caller ?? session.caller);
+        this.#hold(session);
+      }
     } else if (request.op !== 'sync') {
       const zxid = this.#zxid + 1;
       const [tree, isPermitted] = [this.#tree, this.#permissionsOf(session)];
