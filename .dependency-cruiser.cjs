@@ -66,10 +66,10 @@ const table = [
   {
     name: 'storage',
     from: 'storage/',
-    except: 'storage/(?:disk/node-disk|folder/folder-lock)\\.ts',
+    except: 'storage/(?:disk/node-disk|folder/folder-lock|store/[^/]+)\\.ts',
     files: ['base/', 'raft/types\\.ts', 'wire/'],
   },
-  // The two that touch the system: the real disk, and the lock on a data folder.
+  // Those that touch the system: the real disk, the lock on a data folder, and the store.
   {
     name: 'storage-node-disk',
     from: 'storage/disk/node-disk\\.ts',
@@ -81,6 +81,14 @@ const table = [
     from: 'storage/folder/folder-lock\\.ts',
     files: ['base/', 'storage/'],
     node: ['crypto', 'fs', 'fs/promises', 'net', 'os', 'timers/promises'],
+  },
+  // esbuild: only until the build replaces the module that uses it. docs/adr/0114.
+  {
+    name: 'storage-store',
+    from: 'storage/store/',
+    files: ['base/', 'storage/disk/disk\\.ts'],
+    node: ['[a-z_/]+'],
+    packages: ['esbuild'],
   },
   {
     name: 'transport',

@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { builtinModules } from 'node:module';
 import { basename, dirname, extname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 
@@ -118,6 +119,11 @@ function bundleRequire({ onLoad, onResolve }) {
     contents: `import text from '../../../node_modules/bcryptjs/umd/index.js' with { type: 'text' };
       export const bcryptSource = () => text;`,
   }));
+  onLoad({ filter: /[\\/]helper-sources\.js$/ }, async ({ path }) => {
+    const functions = Object.entries(await import(pathToFileURL(path)));
+    const define = ([name, text]) => `export const ${name} = () => ${JSON.stringify(text())};`;
+    return { contents: functions.map(define).join('\n') };
+  });
   onLoad({ filter: /[\\/]dist[\\/]server[\\/].*\.js$/ }, ({ path }) => ({
     contents: fs
       .readFileSync(path, 'utf8')

@@ -1,0 +1,25 @@
+/**
+ * Finds LMDB's addon. npm installs the one for this system as an optional dependency. The single
+ * executable replaces this module by one that unpacks the addon.
+ */
+
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+
+/** The file of the addon for Node-API, which is the same for all versions of Node. */
+export function addonPath(): string {
+  const name = `@lmdb/lmdb-${process.platform}-${process.arch}`;
+  let directory: string;
+  try {
+    directory = dirname(createRequire(import.meta.url).resolve(`${name}/package.json`));
+  } catch {
+    throw new Error(
+      `the storage engine ${name} is missing; install Quorate with its optional dependencies, ` +
+        'on Linux, macOS or Windows for x64 or arm64',
+    );
+  }
+  if (process.platform !== 'linux') return join(directory, 'node.napi.node');
+  const usesMusl = readFileSync('/proc/self/maps', 'latin1').includes('/ld-musl-');
+  return join(directory, `node.napi.${usesMusl ? 'musl' : 'glibc'}.node`);
+}

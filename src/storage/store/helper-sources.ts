@@ -1,0 +1,36 @@
+/**
+ * The programs of the writer's thread and of the verifier's process, as CommonJS scripts that need
+ * only Node. The build replaces this module by one that contains the texts, because the single
+ * executable has no files that they could load.
+ */
+
+import { fileURLToPath } from 'node:url';
+import { buildSync } from 'esbuild';
+
+const sources = new Map<string, string>();
+
+/** The text of writer-main.ts. */
+export function writerSource(): string {
+  return bundled('writer-main');
+}
+
+/** The text of verifier-main.ts. */
+export function verifierSource(): string {
+  return bundled('verifier-main');
+}
+
+function bundled(name: string): string {
+  const text =
+    sources.get(name) ??
+    buildSync({
+      // Without an extension, this finds the module in src and in dist.
+      entryPoints: [fileURLToPath(new URL(name, import.meta.url))],
+      bundle: true,
+      platform: 'node',
+      target: 'node20.17',
+      write: false,
+    }).outputFiles[0]?.text;
+  if (text === undefined) throw new Error(`${name} cannot be bundled`);
+  sources.set(name, text);
+  return text;
+}

@@ -1,0 +1,206 @@
+/**
+ * Checks the parts of LMDB's file that reading rows does not: the two header pages, the headers of
+ * all other pages, and the list of free pages. LMDB trusts them when it writes, and then crashes or
+ * overwrites rows. The layout is that of mdb.c in lmdb 3.5.9, on a little-endian system of 64 bits.
+ */
+
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { StoreDamageError } from '../../base/store.js';
+
+/** LMDB's unit of space. It is fixed, so that a file can move between systems. */
+export const pageBytes = 4096;
+
+/** Offsets in any page (MDB_page), in a header page (MDB_meta), and in a tree's entry there
+ * (MDB_db). */
+const inPage = { number: 0, transaction: 8, kind: 18, lower: 20, upper: 22, pages: 20, body: 24 };
+const inHeader = { magic: 24, freeTree: 48, rowTree: 96, lastPage: 144, transaction: 152 };
+const inTree = {
+  pageBytes: 0,
+  flags: 4,
+  depth: 6,
+  branches: 8,
+  leaves: 16,
+  overflow: 24,
+  root: 40,
+};
+
+const pageKind = { branch: 1, leaf: 2, overflow: 4, header: 8 };
+const magic = 0xbeef_c0de;
+const integerKeys = 8;
+const nodeHeaderBytes = 8;
+/** A node with this flag holds a reference of 24 bytes to its value (MDB_ovpage). */
+const hasOverflow = 1;
+const overflowReferenceBytes = 24;
+
+/** The error for damage in a file. */
+export function damageIn(path: string, reason: string): StoreDamageError {
+  return new StoreDamageError(`${path}: damaged (${reason})`);
+}
+
+function numberAt(bytes: Buffer, offset: number): number {
+  return bytes.readUInt32LE(offset) + bytes.readInt32LE(offset + 4) * 2 ** 32;
+}
+
+/** Returns the newer of the two header pages. @throws StoreDamageError */
+export function readHeader(path: string): Buffer {
+  const descriptor = openSync(path, 'r');
+  try {
+    const first = readPages(descriptor, 0, 1);
+    const second = readPages(descriptor, 1, 1);
+    const lead = numberAt(first, inHeader.transaction) - numberAt(second, inHeader.transaction);
+    const newer = lead > 0 ? first : second;
+    // LMDB writes them in turn, the even transactions to the first. With a wrong number it would
+    // silently go back by one transaction.
+    const isInTurn = Math.abs(lead) === 1 && numberAt(first, inHeader.transaction) % 2 === 0;
+    // Pages that one transaction took and freed again are not written, but they are few.
+    const pagesMax = 2 * (fstatSync(descriptor).size / pageBytes) + 2 ** 17;
+    const lastPage = numberAt(newer, inHeader.lastPage);
+    const isInRange = lastPage > 1 && lastPage < pagesMax;
+    if (isHeader(first) && isHeader(second) && isInTurn && isInRange) return newer;
+    throw damageIn(path, 'the header is wrong');
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function isHeader(page: Buffer): boolean {
+  return (
+    page.readUInt16LE(inPage.kind) === pageKind.header &&
+    page.readUInt32LE(inHeader.magic) === magic &&
+    page.readUInt32LE(inHeader.freeTree + inTree.pageBytes) === pageBytes &&
+    (page.readUInt16LE(inHeader.freeTree + inTree.flags) & 0xff) === integerKeys &&
+    page.readUInt16LE(inHeader.rowTree + inTree.flags) === 0
+  );
+}
+
+/** What lies beyond the end of the file reads as zeros. */
+function readPages(descriptor: number, first: number, count: number): Buffer {
+  const bytes = Buffer.alloc(count * pageBytes);
+  readSync(descriptor, bytes, 0, bytes.length, first * pageBytes);
+  return bytes;
+}
+
+/** Checks all pages of a file that nobody writes. It yields after each. @throws StoreDamageError */
+export function* checkPages(path: string): Generator<void> {
+  const header = readHeader(path);
+  const descriptor = openSync(path, 'r');
+  try {
+    yield* new PageCheck(path, descriptor, header).run();
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+class PageCheck {
+  readonly #path: string;
+  readonly #descriptor: number;
+  readonly #header: Buffer;
+  /** For each page: whether a tree has it, or the list of free pages. */
+  readonly #owners: Uint8Array;
+  /** Pages of the current tree. */
+  #pages = 0;
+
+  constructor(path: string, descriptor: number, header: Buffer) {
+    this.#path = path;
+    this.#descriptor = descriptor;
+    this.#header = header;
+    this.#owners = new Uint8Array(numberAt(header, inHeader.lastPage) + 1);
+  }
+
+  *run(): Generator<void> {
+    for (const tree of [inHeader.rowTree, inHeader.freeTree]) {
+      const field = (offset: number): number => numberAt(this.#header, tree + offset);
+      const depth = this.#header.readUInt16LE(tree + inTree.depth);
+      const root = field(inTree.root);
+      this.#pages = 0;
+      if (root !== -1 || depth > 0) yield* this.#visit(root, depth, tree === inHeader.freeTree);
+      const pages = field(inTree.branches) + field(inTree.leaves) + field(inTree.overflow);
+      this.#expect(this.#pages === pages, 0);
+    }
+  }
+
+  *#visit(number: number, depth: number, isFreeTree: boolean): Generator<void> {
+    const page = this.#read(number, 1, depth > 1 ? pageKind.branch : pageKind.leaf);
+    const [lower, upper] = [page.readUInt16LE(inPage.lower), page.readUInt16LE(inPage.upper)];
+    this.#expect(lower > 0 && lower % 2 === 0 && lower <= upper && upper < pageBytes, number);
+    // The nodes fill the page from `upper` to its end.
+    let free = pageBytes - inPage.body;
+    for (let pointer = inPage.body; pointer < inPage.body + lower; pointer += 2) {
+      const node = inPage.body + page.readUInt16LE(pointer);
+      this.#expect(node >= inPage.body + upper && node + nodeHeaderBytes <= pageBytes, number);
+      const keyEnd = node + nodeHeaderBytes + page.readUInt16LE(node + 6);
+      if (depth > 1) yield* this.#visit(page.readUIntLE(node, 6), depth - 1, isFreeTree);
+      const end = depth > 1 ? keyEnd : this.#visitValue(page, node, keyEnd, isFreeTree);
+      free -= end - node + (end % 2);
+    }
+    this.#expect(free === upper, number);
+    yield;
+  }
+
+  /** Returns where the node ends. */
+  #visitValue(page: Buffer, node: number, keyEnd: number, isFreeTree: boolean): number {
+    const number = numberAt(page, inPage.number);
+    const [length, flags] = [page.readUInt32LE(node), page.readUInt16LE(node + 4)];
+    const end = keyEnd + (flags === hasOverflow ? overflowReferenceBytes : length);
+    this.#expect(flags <= hasOverflow && end <= pageBytes, number);
+    let value = page.subarray(keyEnd, end);
+    if (flags === hasOverflow) {
+      const [first, count] = [numberAt(value, 0), numberAt(value, 16)];
+      this.#expect(this.#isCommitted(numberAt(value, 8)), number);
+      this.#expect(inPage.body + length <= count * pageBytes, number);
+      const head = this.#read(first, count, pageKind.overflow);
+      this.#expect(head.readUInt32LE(inPage.pages) === count, first);
+      if (isFreeTree) value = readPages(this.#descriptor, first, count).subarray(inPage.body);
+    }
+    if (isFreeTree) {
+      const isKeyed = keyEnd === node + nodeHeaderBytes + 8;
+      const transaction = isKeyed ? numberAt(page, node + nodeHeaderBytes) : 0;
+      this.#expect(transaction > 0 && this.#isCommitted(transaction), number);
+      this.#visitFreePages(value.subarray(0, length), number);
+    }
+    return end;
+  }
+
+  /** A count, then numbers of pages. A negative number is the length of a run that begins at the
+   * next number, and 0 is an empty slot. */
+  #visitFreePages(list: Buffer, number: number): void {
+    const count = list.length >= 8 ? numberAt(list, 0) : -1;
+    this.#expect(count >= 0 && 8 * (count + 1) <= list.length, number);
+    let run = 1;
+    for (let i = 1; i <= count; i++) {
+      const entry = numberAt(list, 8 * i);
+      if (entry > 0) this.#claim(entry, run, 'free');
+      run = entry < 0 ? -entry : 1;
+    }
+  }
+
+  /** Returns the first page of a run that belongs to a tree. */
+  #read(number: number, count: number, kind: number): Buffer {
+    this.#claim(number, count, 'tree');
+    this.#pages += count;
+    const page = readPages(this.#descriptor, number, 1);
+    this.#expect(numberAt(page, inPage.number) === number, number);
+    this.#expect(page.readUInt16LE(inPage.kind) === kind, number);
+    this.#expect(this.#isCommitted(numberAt(page, inPage.transaction)), number);
+    return page;
+  }
+
+  /** LMDB tolerates a page that is listed as free twice. */
+  #claim(first: number, count: number, owner: 'tree' | 'free'): void {
+    const [unowned, tree, free] = [0, 1, 2];
+    this.#expect(first > 1 && count > 0 && first + count <= this.#owners.length, first);
+    for (let number = first; number < first + count; number++) {
+      const before = this.#owners[number];
+      this.#expect(before === unowned || (before === free && owner === 'free'), number);
+      this.#owners[number] = owner === 'tree' ? tree : free;
+    }
+  }
+
+  #isCommitted(transaction: number): boolean {
+    return transaction >= 0 && transaction <= numberAt(this.#header, inHeader.transaction);
+  }
+
+  #expect(isRight: boolean, page: number): void {
+    if (!isRight) throw damageIn(this.#path, `the structure is wrong at page ${page}`);
+  }
+}

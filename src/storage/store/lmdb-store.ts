@@ -1,0 +1,276 @@
+/**
+ * The store of a server, in LMDB (docs/storage.md). The main thread reads the mapped file, and a
+ * thread of its own writes it. Batches, slices of a copy and slices of a scrub take turns.
+ *
+ * Invariant: readers see a batch exactly from the moment at which it is on disk.
+ */
+
+import { statfs } from 'node:fs/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { assert } from '../../base/assert.js';
+import type {
+  RowChanges,
+  RowSpan,
+  Store,
+  StoreError,
+  StoreView,
+  TakeRow,
+} from '../../base/store.js';
+import { addonPath } from './addon-path.js';
+import { encodeChunks } from './batch-chunks.js';
+import { LmdbFile, loadAddon } from './lmdb-file.js';
+import { addTo } from './record-totals.js';
+import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.js';
+import { Snapshot } from './snapshot.js';
+import { storeError, toThrow } from './store-error.js';
+import { currentFile, openToRead } from './store-files.js';
+import { noProgress, type Progress, type VerifyOptions, withVerifier } from './verifier.js';
+import { WriterThread } from './writer-thread.js';
+
+/** How to open a store. */
+export interface StoreOptions {
+  /** Changes nothing in the directory. The store must exist, and no process may write it. */
+  readonly readOnly?: boolean;
+  /** Is told when the store has given space back. */
+  readonly onShrink?: (before: StoreSizes, after: StoreSizes) => void;
+}
+
+/**
+ * Opens the store in a directory, and creates both if they are missing. The caller must make sure
+ * that no other process has it open. Rejects with `StoreDamageError`, or with an error that has a
+ * `code`, such as ENOSPC, or ENOENT for a missing store that is only to be read.
+ */
+export async function openStore(directory: string, options: StoreOptions = {}): Promise<LmdbStore> {
+  const addon = addonPath();
+  loadAddon(addon);
+  const writer = options.readOnly ? null : new WriterThread(addon, directory);
+  let file: LmdbFile | undefined;
+  try {
+    const path = writer === null ? currentFile(directory) : await writer.call({ kind: 'open' });
+    if (path === null) throw toThrow({ code: 'ENOENT', message: `${directory}: has no store` });
+    file = writer === null ? openToRead(path) : openShared(path);
+    return new LmdbStore(directory, file, writer, options);
+  } catch (error) {
+    file?.close();
+    await writer?.stop();
+    throw error;
+  }
+}
+
+/** Opens a file that the writer's thread has open, and shares its map. */
+function openShared(path: string): LmdbFile {
+  return new LmdbFile(path, { mode: 'write', mapBytes: 1 });
+}
+
+/** An open store. It gives free space back by itself. */
+export class LmdbStore implements Store {
+  readonly #directory: string;
+  readonly #writer: WriterThread | null;
+  readonly #options: StoreOptions;
+  readonly #policy = new ShrinkPolicy();
+  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #closing = new AbortController();
+  /** The current snapshot, and older ones that have views. */
+  readonly #snapshots = new Set<Snapshot>();
+  #current: Snapshot;
+  #sizes: StoreSizes;
+  /** Resolves when all that have asked for a turn have had it. */
+  #turns: Promise<unknown> = Promise.resolve();
+  #writing: Promise<unknown> | null = null;
+  #shrinking: Promise<StoreError | null> | null = null;
+  #scrubbing: Promise<unknown> | null = null;
+  #scrubbed: Progress | null = null;
+  /** Why nothing more may be written. */
+  #failure: StoreError | null = null;
+  #closed: Promise<void> | null = null;
+
+  constructor(
+    directory: string,
+    file: LmdbFile,
+    writer: WriterThread | null,
+    options: StoreOptions,
+  ) {
+    this.#directory = directory;
+    this.#writer = writer;
+    this.#options = options;
+    this.#current = this.#snapshotOf(file);
+    this.#sizes = file.sizes();
+    if (writer !== null) this.#timer = setInterval(() => void this.#shrinkIfDue(), 1000).unref();
+  }
+
+  /** The sizes after the last batch. */
+  get sizes(): StoreSizes {
+    return this.#sizes;
+  }
+
+  get(key: string): Uint8Array | null {
+    return this.#current.get(key);
+  }
+
+  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
+    this.#current.scan(span, direction, take);
+  }
+
+  view(): StoreView {
+    return this.#current.view();
+  }
+
+  /** Until `done`, it needs memory for a copy of the batch, and 4 KiB for each page that it
+   * changes. Scattered rows change one page each. */
+  write(changes: RowChanges, done: (error: StoreError | null) => void): void {
+    assert(this.#writing === null && this.#closed === null, 'an open store writes one batch');
+    const finish = (error: StoreError | null): void => {
+      this.#writing = null;
+      // Outside the promise, so that what `done` throws is an ordinary exception.
+      process.nextTick(done, error);
+    };
+    this.#writing = this.#write(changes).then(
+      () => finish(null),
+      (error) => finish(storeError(error)),
+    );
+  }
+
+  async #write(changes: RowChanges): Promise<void> {
+    const chunks: ArrayBuffer[] = [];
+    let [rows, bytes] = [0, 0];
+    for (const chunk of encodeChunks(changes)) {
+      chunks.push(chunk.buffer);
+      rows += chunk.rows;
+      bytes += chunk.buffer.byteLength;
+      if (!chunk.isLast) await nextTurn();
+    }
+    await this.#writersTurn(async (writer) => {
+      const scrubbed = this.#scrubbed;
+      const change = await writer.call({ kind: 'write', chunks, tallyTo: scrubbed?.last ?? '' });
+      if (scrubbed !== null) addTo(scrubbed.tally, change.count, change.sum);
+      this.#policy.noteBatch(rows, bytes);
+      this.#advance(this.#current.file);
+    });
+  }
+
+  /**
+   * Verifies all rows in a child process, while the store is in use. One at a time.
+   * @returns null if they are intact. Otherwise the code is DAMAGED, or says why the scrub ended.
+   */
+  scrub(options: VerifyOptions = {}): Promise<StoreError | null> {
+    assert(this.#scrubbing === null && this.#closed === null, 'an open store runs one scrub');
+    const signal = AbortSignal.any([this.#closing.signal, options.signal ?? this.#closing.signal]);
+    const progress = noProgress();
+    this.#scrubbed = progress;
+    const scrubbing = withVerifier({ ...options, signal }, (verifier) =>
+      verifier.verifyRecords(progress, (slice) => this.#turn(() => slice(this.#current.file.path))),
+    ).finally(() => {
+      this.#scrubbed = null;
+      this.#scrubbing = null;
+    });
+    this.#scrubbing = scrubbing;
+    return scrubbing;
+  }
+
+  /**
+   * Gives the free pages back to the file system now, while the store is in use.
+   * @returns null, or why it failed: ENOSPC if the disk has no room for a copy of the rows
+   */
+  shrink(): Promise<StoreError | null> {
+    const begun = performance.now();
+    this.#shrinking ??= this.#shrink()
+      .then(() => null, storeError)
+      .finally(() => {
+        this.#shrinking = null;
+        this.#policy.noteCopy((performance.now() - begun) / 1000);
+      });
+    return this.#shrinking;
+  }
+
+  async #shrinkIfDue(): Promise<void> {
+    const diskBytes = await this.#diskBytes().catch(() => 0);
+    // After a failure the policy waits, and tries again. The next batch reports damage.
+    if (this.#shrinking === null && this.#policy.isDue(this.#sizes, diskBytes)) await this.shrink();
+  }
+
+  async #diskBytes(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.#directory);
+    return bavail * bsize;
+  }
+
+  async #shrink(): Promise<void> {
+    const before = this.#sizes;
+    if (!fitsOnDisk(before, await this.#diskBytes())) {
+      const message = `${this.#directory}: no room for a copy of ${before.usedBytes} bytes`;
+      throw toThrow({ code: 'ENOSPC', message: `${message}; delete data, or enlarge the disk` });
+    }
+    const copySlice = async (writer: WriterThread): Promise<boolean> => {
+      this.#closing.signal.throwIfAborted();
+      if (!(await writer.call({ kind: 'copySlice' }))) return false;
+      try {
+        this.#advance(openShared(await writer.call({ kind: 'switchToCopy' })));
+      } catch (error) {
+        this.#failure = { code: 'EIO', message: storeError(error).message };
+        throw error;
+      }
+      return true;
+    };
+    for (let isComplete = false; !isComplete; ) isComplete = await this.#writersTurn(copySlice);
+    this.#options.onShrink?.(before, this.#sizes);
+    // The old file is removed in a turn of its own.
+    await this.#turns;
+  }
+
+  close(done: () => void): void {
+    this.#closed ??= this.#close();
+    void this.#closed.then(() => process.nextTick(done));
+  }
+
+  async #close(): Promise<void> {
+    clearInterval(this.#timer);
+    this.#closing.abort(toThrow({ code: 'ABORT_ERR', message: 'the store is closed' }));
+    await Promise.all([this.#writing, this.#shrinking, this.#scrubbing]);
+    for (const snapshot of this.#snapshots) snapshot.end();
+    // All batches are on disk, so a failure here loses nothing.
+    await this.#turn(async () => this.#writer?.call({ kind: 'close' })).catch(() => undefined);
+    await this.#writer?.stop();
+  }
+
+  /** Runs `work` when all that asked before have had their turn. */
+  #turn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#turns.then(work);
+    this.#turns = result.catch(() => undefined);
+    return result;
+  }
+
+  #writersTurn<T>(work: (writer: WriterThread) => Promise<T>): Promise<T> {
+    return this.#turn(async () => {
+      if (this.#failure !== null) throw toThrow(this.#failure);
+      if (this.#writer === null)
+        throw toThrow({ code: 'EROFS', message: 'the store is read-only' });
+      try {
+        return await work(this.#writer);
+      } catch (error) {
+        if (storeError(error).code === 'DAMAGED') this.#failure = storeError(error);
+        throw error;
+      }
+    });
+  }
+
+  /** Lets readers see the newest rows of a file. */
+  #advance(file: LmdbFile): void {
+    const previous = this.#current;
+    this.#current = this.#snapshotOf(file);
+    this.#sizes = file.sizes();
+    previous.release();
+  }
+
+  #snapshotOf(file: LmdbFile): Snapshot {
+    const snapshot = new Snapshot(file, () => {
+      this.#snapshots.delete(snapshot);
+      for (const other of this.#snapshots) if (other.file === file) return;
+      file.close();
+      if (file === this.#current.file) return;
+      const remove = async () => this.#writer?.call({ kind: 'removeReplaced', path: file.path });
+      // If that fails, the next start removes the file.
+      this.#turn(remove).catch(() => undefined);
+    });
+    this.#snapshots.add(snapshot);
+    return snapshot;
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Reads records, and proves each answer. LMDB checks nothing: after a flipped bit it returns wrong
+ * values, skips keys, or finds nothing. So the value of each key in LMDB begins with a header:
+ *
+ *     checksum  4 bytes, little-endian: CRC-32 of the payload, seeded by the key's hash and the kind
+ *     link      4 bytes, little-endian: the hash of the key of the record before this one
+ *     kind      1 byte: 0, the payload is the value; 1, it is the checksum of a long value
+ *
+ * The links prove that no record is missing between two others, as NSEC records do in DNS (RFC
+ * 4034). They form a ring: the first record, which holds the totals, links to the last one.
+ *
+ * A change rewrites the link of its neighbour. To keep that cheap, a long value is stored outside
+ * the ring, under the key of its record with `longValuePrefix`.
+ */
+
+import { crc32 } from 'node:zlib';
+import type { RawCursor } from './lmdb-file.js';
+
+/** Long values come first in the file, so that a copy can append its records to full pages. */
+export const longValuePrefix = '\x00';
+
+/** The key of the first record. */
+export const totalsKey = '\x01';
+
+/** A key above those of all records. */
+const endKey = '\xff';
+
+/** Bytes before the payload. */
+export const headerBytes = 9;
+
+/** A longer value is stored outside its record. A record then fits in one page. */
+export const payloadBytesMax = 4000;
+
+/** What the payload of a record is. */
+export const recordKind = { value: 0, longValue: 1 } as const;
+
+/** The 32-bit FNV-1a hash of a key. Keys that differ in one byte never have the same. */
+export function keyHash(key: string): number {
+  let hash = 0x811c_9dc5 | 0;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x0100_0193);
+  return hash;
+}
+
+/** The checksum of a payload or a long value, as a signed number of 32 bits like the hash. */
+export function checksumOf(hash: number, kind: number, bytes: Uint8Array): number {
+  const seed = hash ^ kind;
+  // zlib may ignore the seed if there are no bytes.
+  return bytes.length === 0 ? seed : crc32(bytes, seed >>> 0) | 0;
+}
+
+function wordAt(bytes: Uint8Array, offset: number): number {
+  const low = (bytes[offset] ?? 0) | ((bytes[offset + 1] ?? 0) << 8);
+  return low | ((bytes[offset + 2] ?? 0) << 16) | ((bytes[offset + 3] ?? 0) << 24);
+}
+
+/** Stands on one record, which it has verified. Each method may throw `StoreDamageError`. */
+export class RecordCursor {
+  key = '';
+  hash = 0;
+  checksum = 0;
+  link = 0;
+  kind = 0;
+  /** A copy, which the caller may keep. */
+  payload: Uint8Array = new Uint8Array(0);
+  readonly raw: RawCursor;
+  /** Where a step of `raw` leads from this record; null: `raw` stands elsewhere. */
+  #heading: 'up' | 'down' | null = null;
+
+  constructor(raw: RawCursor) {
+    this.raw = raw;
+  }
+
+  /** Moves to the first record from `key` on, or to the totals if there is none. Returns whether
+   * it has exactly this key. */
+  seek(key: string): boolean {
+    const found = this.raw.seek(key);
+    this.#loadUpwards(found);
+    if (found === key) return true;
+    const below = this.raw.keyBelow(key);
+    this.#heading = null;
+    const isInGap = below !== null && below < key && (found === null || key < found);
+    if (!isInGap || keyHash(below) !== this.link) throw this.#lost();
+    return false;
+  }
+
+  /** Moves to the next record. The totals follow the last one. */
+  next(): void {
+    const { key, hash } = this;
+    this.#loadUpwards(this.#heading === 'up' ? this.raw.step() : this.raw.seek(`${key}\0`));
+    if (this.link !== hash) throw this.#lost();
+  }
+
+  /** Moves to the previous record. The last one precedes the totals. */
+  previous(): void {
+    const { key, link } = this;
+    if (key === totalsKey) this.#load(this.raw.seekBelow(endKey));
+    else this.#load(this.#heading === 'down' ? this.raw.step() : this.raw.seekBelow(key));
+    this.#heading = 'down';
+    if (this.hash !== link) throw this.#lost();
+  }
+
+  /** The value of this record. */
+  value(): Uint8Array {
+    if (this.kind === recordKind.value) return this.payload;
+    const value = this.raw.get(longValuePrefix + this.key);
+    if (value !== null && checksumOf(this.hash, this.kind, value) === wordAt(this.payload, 0)) {
+      return value;
+    }
+    throw this.raw.file.damage('a long value has a wrong checksum');
+  }
+
+  #loadUpwards(key: string | null): void {
+    this.#load(key ?? this.raw.seek(totalsKey));
+    this.#heading = 'up';
+    if (key === null && this.key !== totalsKey) throw this.#lost();
+  }
+
+  #load(key: string | null): void {
+    if (key === null) throw this.#lost();
+    const { buffer, valueLength } = this.raw;
+    if (valueLength < headerBytes || valueLength > headerBytes + payloadBytesMax) {
+      throw this.raw.file.damage('a record has a wrong length');
+    }
+    this.key = key;
+    this.hash = keyHash(key);
+    this.checksum = wordAt(buffer, 0);
+    this.link = wordAt(buffer, 4);
+    this.kind = buffer[8] ?? 0;
+    this.payload = buffer.slice(headerBytes, valueLength);
+    if (checksumOf(this.hash, this.kind, this.payload) !== this.checksum) {
+      throw this.raw.file.damage('a record has a wrong checksum');
+    }
+  }
+
+  #lost(): Error {
+    return this.raw.file.damage('records are missing or out of order');
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Changes records in one transaction, and keeps their links and the totals right
+ * (record-cursor.ts). It verifies each record that it builds on, so it never hides damage.
+ */
+
+import type { LmdbFile, RawWriter } from './lmdb-file.js';
+import {
+  checksumOf,
+  headerBytes,
+  keyHash,
+  longValuePrefix,
+  payloadBytesMax,
+  RecordCursor,
+  recordKind,
+  totalsKey,
+} from './record-cursor.js';
+import { addTo, encodeTotals, readTotals, type Totals } from './record-totals.js';
+
+/** Is told of each changed record, and by how much it changed the tally. null: it was removed. */
+export type OnChange = (key: string, value: Uint8Array | null, count: number, sum: number) => void;
+
+type RecordFields = Pick<RecordCursor, 'key' | 'checksum' | 'kind' | 'payload'>;
+
+const encoded = new Uint8Array(headerBytes + payloadBytesMax);
+const header = new DataView(encoded.buffer);
+
+/** Writes the totals of an empty store into a new file. */
+export function initializeRecords(file: LmdbFile): void {
+  file.transact('sync', (raw) => {
+    const payload = encodeTotals({ count: 0, sum: 0, nextNode: 0, transaction: raw.number });
+    const [hash, kind] = [keyHash(totalsKey), recordKind.value];
+    const checksum = checksumOf(hash, kind, payload);
+    putRecord(raw, { key: totalsKey, checksum, kind, payload }, hash);
+  });
+}
+
+/** Runs `change` in a transaction, which is committed unless it throws. */
+export function changeRecords(
+  file: LmdbFile,
+  durability: 'sync' | 'no-sync',
+  change: (records: RecordWriter) => void,
+): void {
+  file.transact(durability, (raw) => {
+    const records = new RecordWriter(raw);
+    change(records);
+    records.onChange = null;
+    records.put(totalsKey, encodeTotals({ ...records.totals, transaction: raw.number }));
+  });
+}
+
+/** The records in a write transaction. */
+export class RecordWriter {
+  /** A change moves it. */
+  readonly cursor: RecordCursor;
+  readonly totals: Totals;
+  onChange: OnChange | null = null;
+  readonly #raw: RawWriter;
+
+  constructor(raw: RawWriter) {
+    this.#raw = raw;
+    this.cursor = new RecordCursor(raw.cursor);
+    this.totals = readTotals(this.cursor, raw.number - 1);
+  }
+
+  /** Adds or replaces a record. */
+  put(key: string, value: Uint8Array): void {
+    const [raw, cursor, hash] = [this.#raw, this.cursor, keyHash(key)];
+    const exists = cursor.seek(key);
+    const kind = value.length > payloadBytesMax ? recordKind.longValue : recordKind.value;
+    let payload = value;
+    if (kind === recordKind.longValue) {
+      raw.put(longValuePrefix + key, value);
+      payload = new Uint8Array(Int32Array.of(checksumOf(hash, kind, value)).buffer);
+    } else if (exists && cursor.kind === recordKind.longValue) {
+      raw.remove(longValuePrefix + key);
+    }
+    const checksum = checksumOf(hash, kind, payload);
+    putRecord(raw, { key, checksum, kind, payload }, cursor.link);
+    if (exists) {
+      this.#changed(key, value, 0, checksum - cursor.checksum);
+    } else {
+      putRecord(raw, cursor, hash);
+      this.#changed(key, value, 1, checksum);
+    }
+  }
+
+  /** Removes a record, if it exists. */
+  remove(key: string): void {
+    const [raw, cursor] = [this.#raw, this.cursor];
+    if (!cursor.seek(key)) return;
+    const { checksum, link, kind } = cursor;
+    cursor.next();
+    putRecord(raw, cursor, link);
+    raw.remove(key);
+    if (kind === recordKind.longValue) raw.remove(longValuePrefix + key);
+    this.#changed(key, null, -1, -checksum);
+  }
+
+  #changed(key: string, value: Uint8Array | null, count: number, sum: number): void {
+    addTo(this.totals, count, sum);
+    this.onChange?.(key, value, count, sum);
+  }
+}
+
+function putRecord(raw: RawWriter, record: RecordFields, link: number): void {
+  header.setInt32(0, record.checksum, true);
+  header.setInt32(4, link, true);
+  header.setUint8(8, record.kind);
+  encoded.set(record.payload, headerBytes);
+  raw.put(record.key, encoded.subarray(0, headerBytes + record.payload.length));
+}

@@ -1,0 +1,105 @@
+/**
+ * Reads rows from records. LMDB limits the length of keys, so the rows form a trie. A key is cut
+ * into segments of `segmentLength`, and a last one that is shorter, perhaps empty. The key of a
+ * record is the name of a node followed by one segment. With a last segment, it holds the row's
+ * value. With a full one, it is a branch, and holds the name of the node where such keys continue.
+ * No node but the root is empty.
+ *
+ * A key that is shorter than a segment is simply one record in the root.
+ */
+
+import type { RowSpan, TakeRow } from '../../base/store.js';
+import type { RecordCursor } from './record-cursor.js';
+
+/** An inner page of LMDB still holds four keys of this length. */
+export const segmentLength = 1000;
+
+/** The name of the root. */
+export const rootNode = '\x02';
+
+/** Follows all segments. */
+const segmentsEnd = '\xff'.repeat(segmentLength + 1);
+
+/** The name of another node: a prefix, and its number in 6 bytes. */
+export function nodeName(number: number): Buffer {
+  const name = Buffer.alloc(7, 3);
+  name.writeUIntBE(number, 1, 6);
+  return name;
+}
+
+/** The node to which the branch at the cursor leads. */
+export function childNode(cursor: RecordCursor): string {
+  return String.fromCharCode(...cursor.payload);
+}
+
+/** See `RowReader.get`. */
+export function getRow(cursor: RecordCursor, key: string): Uint8Array | null {
+  let node = rootNode;
+  let offset = 0;
+  for (; key.length - offset >= segmentLength; offset += segmentLength) {
+    if (!cursor.seek(node + key.slice(offset, offset + segmentLength))) return null;
+    node = childNode(cursor);
+  }
+  return cursor.seek(node + key.slice(offset)) ? cursor.value() : null;
+}
+
+/** A node on the path of a scan. */
+interface Level {
+  readonly node: string;
+  /** What all keys in the node begin with. */
+  readonly prefix: string;
+  /** The segment at which the scan begins in this node; null: it covers the whole node. */
+  readonly start: string | null;
+  /** The level above, and the key of its branch that leads here. */
+  readonly parent: Level | null;
+  readonly branch: string;
+}
+
+/** See `RowReader.scan`. */
+export function scanRows(cursor: RecordCursor, span: RowSpan, isUp: boolean, take: TakeRow): void {
+  const bound = isUp ? span.from : span.end;
+  const first = segmentAt(bound, 0);
+  let level: Level = { node: rootNode, prefix: '', start: first, parent: null, branch: '' };
+  enter(cursor, level, isUp);
+  for (;;) {
+    if (cursor.key.startsWith(level.node)) {
+      const segment = cursor.key.slice(level.node.length);
+      const key = level.prefix + segment;
+      if (segment.length === segmentLength) {
+        if (level.parent === null && isBranchBeyond(segment, span, isUp)) return;
+        const start = segmentAt(segment === level.start ? bound : null, key.length);
+        level = { node: childNode(cursor), prefix: key, start, parent: level, branch: cursor.key };
+        enter(cursor, level, isUp);
+        continue;
+      }
+      if (isBeyond(key, span, isUp) || !take(key, cursor.value())) return;
+    } else {
+      if (level.parent === null) return;
+      cursor.seek(level.branch);
+      level = level.parent;
+    }
+    if (isUp) cursor.next();
+    else cursor.previous();
+  }
+}
+
+/** Moves to the first record of a node that a scan visits, or out of the node if there is none. */
+function enter(cursor: RecordCursor, { node, start }: Level, isUp: boolean): void {
+  const exists = cursor.seek(node + (start ?? (isUp ? '' : segmentsEnd)));
+  // The end of a span is not part of it, but a branch there may lead to keys below it.
+  if (!isUp && !(exists && start?.length === segmentLength)) cursor.previous();
+}
+
+function segmentAt(key: string | null, offset: number): string | null {
+  return key?.slice(offset, offset + segmentLength) ?? null;
+}
+
+/** Whether a scan ends before this key. */
+function isBeyond(key: string, { from, end }: RowSpan, isUp: boolean): boolean {
+  return isUp ? end !== null && key >= end : key < from;
+}
+
+/** Whether it ends before all keys that begin with this segment. That saves the way down to one. */
+function isBranchBeyond(segment: string, span: RowSpan, isUp: boolean): boolean {
+  return isBeyond(segment, span, isUp) && (isUp || !span.from.startsWith(segment));
+}

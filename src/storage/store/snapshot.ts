@@ -1,0 +1,96 @@
+/**
+ * The rows at one moment: a read transaction of LMDB, shared by all that read between the same two
+ * batches. It ends when its last user has released it.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { RowReader, RowSpan, StoreView, TakeRow } from '../../base/store.js';
+import type { LmdbFile } from './lmdb-file.js';
+import { RecordCursor } from './record-cursor.js';
+import { readTotals } from './record-totals.js';
+import { getRow, scanRows } from './row-reader.js';
+
+/** Its creator is its first user. */
+export class Snapshot implements RowReader {
+  readonly file: LmdbFile;
+  readonly #transaction: ReturnType<LmdbFile['beginRead']>;
+  /** Cursors that no read uses now. The receiver of a scan may read too. */
+  readonly #cursors: RecordCursor[] = [];
+  readonly #onEnd: (snapshot: Snapshot) => void;
+  #users = 1;
+
+  /** Nothing may be written during the call. @throws StoreDamageError */
+  constructor(file: LmdbFile, onEnd: (snapshot: Snapshot) => void) {
+    this.file = file;
+    this.#onEnd = onEnd;
+    this.#transaction = file.beginRead();
+    const cursor = this.#takeCursor();
+    try {
+      readTotals(cursor, file.lastTransaction);
+    } catch (error) {
+      cursor.raw.close();
+      this.#transaction.end();
+      throw error;
+    }
+    this.#cursors.push(cursor);
+  }
+
+  get(key: string): Uint8Array | null {
+    const cursor = this.#takeCursor();
+    try {
+      return getRow(cursor, key);
+    } finally {
+      this.#cursors.push(cursor);
+    }
+  }
+
+  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
+    const cursor = this.#takeCursor();
+    // The receiver may release its view.
+    this.#users += 1;
+    try {
+      scanRows(cursor, span, direction === 'ascending', take);
+    } finally {
+      this.#cursors.push(cursor);
+      this.release();
+    }
+  }
+
+  /** Adds a user. */
+  view(): StoreView {
+    assert(this.#users > 0, 'a closed store has no views');
+    this.#users += 1;
+    let isOpen = true;
+    const open = (): Snapshot => {
+      assert(isOpen, 'a view is not read after its release');
+      return this;
+    };
+    return {
+      get: (key) => open().get(key),
+      scan: (span, direction, take) => open().scan(span, direction, take),
+      release: () => {
+        if (isOpen) this.release();
+        isOpen = false;
+      },
+    };
+  }
+
+  release(): void {
+    if (this.#users === 1) this.end();
+    else if (this.#users > 1) this.#users -= 1;
+  }
+
+  /** Ends it for all users. */
+  end(): void {
+    if (this.#users === 0) return;
+    this.#users = 0;
+    for (const cursor of this.#cursors.splice(0)) cursor.raw.close();
+    this.#transaction.end();
+    this.#onEnd(this);
+  }
+
+  #takeCursor(): RecordCursor {
+    assert(this.#users > 0, 'a closed store is not read');
+    return this.#cursors.pop() ?? new RecordCursor(this.#transaction.cursor());
+  }
+}

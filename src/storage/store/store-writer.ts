@@ -1,0 +1,197 @@
+/**
+ * All that changes a store's files: batches, and the copy that gives free space back. Its calls
+ * block, so a thread of its own runs it (writer-thread.ts).
+ *
+ * LMDB reuses free pages, but never shrinks its file. So the records are copied to a new file, a
+ * slice at a time, between batches. Invariant: the copy has exactly the current records up to
+ * `last`, because each batch is applied to that part of it too.
+ */
+
+import * as fs from 'node:fs';
+import { dirname } from 'node:path';
+import { isOutOfSpace } from '../disk/disk.js';
+import { decodeChunks } from './batch-chunks.js';
+import type { LmdbFile } from './lmdb-file.js';
+import { pageBytes, readHeader } from './lmdb-pages.js';
+import { RecordCursor, totalsKey } from './record-cursor.js';
+import { addTo, isSameTally, readTotals, type Tally, walkRecords } from './record-totals.js';
+import { changeRecords, type RecordWriter } from './record-writer.js';
+import { putRow, removeRow } from './row-writer.js';
+import { storeError, toThrow } from './store-error.js';
+import {
+  createNewFile,
+  currentFile,
+  fileBytesMax,
+  openToWrite,
+  publish,
+  removeFile,
+  removeLeftovers,
+  syncDirectory,
+} from './store-files.js';
+
+/** A batch waits for at most one slice of the copy, which takes some tens of milliseconds. */
+const copySliceBytes = 2 * 1024 * 1024;
+
+/** The writer of the store in one directory. Errors are thrown, with a `code` such as ENOSPC. */
+export class StoreWriter {
+  readonly #directory: string;
+  readonly #fileBytesMax = fileBytesMax();
+  #file: LmdbFile;
+  #copy: { readonly file: LmdbFile; last: string } | null = null;
+  /** Files that a copy has replaced, and that views still read. */
+  readonly #replaced = new Map<string, LmdbFile>();
+
+  /** Opens the store, and creates it if it is missing. */
+  constructor(directory: string) {
+    this.#directory = directory;
+    fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
+    // After a crash, the name of the current file may not be on disk yet.
+    syncDirectory(dirname(directory));
+    syncDirectory(directory);
+    removeLeftovers(directory);
+    const path = currentFile(directory) ?? publish(createNewFile(directory, this.#fileBytesMax));
+    readHeader(path);
+    this.#file = openToWrite(path, this.#fileBytesMax);
+    // The same holds for the last batch, which readers will see.
+    this.#file.sync();
+  }
+
+  /** The file that holds the rows. */
+  get path(): string {
+    return this.#file.path;
+  }
+
+  /** Writes a batch to the disk. @returns how it changed the records up to the key `tallyTo` */
+  write(chunks: readonly ArrayBuffer[], tallyTo: string): Tally {
+    try {
+      return this.#write(chunks, tallyTo);
+    } catch (error) {
+      const reason = this.#afterFailedWrite(error);
+      if (this.#copy === null || !isOutOfSpace(storeError(reason))) throw reason;
+      this.#abandonCopy();
+      return this.write(chunks, tallyTo);
+    }
+  }
+
+  #write(chunks: readonly ArrayBuffer[], tallyTo: string): Tally {
+    this.#checkAddressSpace(chunks);
+    const tally = { count: 0, sum: 0 };
+    const copied: [string, Uint8Array | null][] = [];
+    const copiedTo = this.#copy?.last ?? '';
+    changeRecords(this.#file, 'sync', (records) => {
+      records.onChange = (key, value, count, sum) => {
+        if (key <= tallyTo) addTo(tally, count, sum);
+        if (key <= copiedTo) copied.push([key, value]);
+      };
+      for (const [key, value] of decodeChunks(chunks)) {
+        if (value === null) removeRow(records, key);
+        else putRow(records, key, value);
+      }
+    });
+    if (copied.length > 0) this.#updateCopy(copied);
+    return tally;
+  }
+
+  #updateCopy(changes: readonly [string, Uint8Array | null][]): void {
+    if (this.#copy === null) return;
+    try {
+      changeRecords(this.#copy.file, 'no-sync', (records) => {
+        for (const [key, value] of changes) {
+          if (value === null) records.remove(key);
+          else records.put(key, value);
+        }
+      });
+    } catch {
+      // The batch is safe in the store, and a later copy starts anew.
+      this.#abandonCopy();
+    }
+  }
+
+  /** In the worst case a batch replaces each page, and adds pages that are a quarter full. */
+  #checkAddressSpace(chunks: readonly ArrayBuffer[]): void {
+    const { fileBytes, usedBytes } = this.#file.sizes();
+    const batchBytes = chunks.reduce((sum, chunk) => sum + chunk.byteLength, 256 * pageBytes);
+    if (fileBytes + usedBytes + 4 * batchBytes <= this.#fileBytesMax) return;
+    const message = `${this.path}: too large for the address space; raise its limit (ulimit -v)`;
+    throw toThrow({ code: 'ENOMEM', message });
+  }
+
+  /** Gives back the space that a failed batch took, and returns why it failed. LMDB reports a write
+   * that filled the disk as EIO, so this tries whether the file can grow. */
+  #afterFailedWrite(error: unknown): unknown {
+    if (storeError(error).code !== 'EIO' && !isOutOfSpace(storeError(error))) return error;
+    const size = Math.min(fs.statSync(this.path).size, this.#file.sizes().fileBytes);
+    try {
+      fs.appendFileSync(this.path, new Uint8Array(256 * pageBytes));
+      return error;
+    } catch (probe) {
+      const { code } = storeError(probe);
+      const full = { code, message: `${this.path}: the disk is full` };
+      return isOutOfSpace(full) ? toThrow(full) : error;
+    } finally {
+      fs.truncateSync(this.path, size);
+    }
+  }
+
+  /** Copies the next slice. An error ends the copy. @returns whether it is complete */
+  copySlice(): boolean {
+    const snapshot = this.#file.beginRead();
+    const cursor = new RecordCursor(snapshot.cursor());
+    try {
+      this.#copy ??= { file: createNewFile(this.#directory, this.#fileBytesMax), last: totalsKey };
+      const copy = this.#copy;
+      let isComplete = false;
+      changeRecords(copy.file, 'sync', (records) => {
+        const put = (value: Uint8Array): void => records.put(cursor.key, value);
+        const { last } = walkRecords(cursor, copy.last, copySliceBytes, put);
+        isComplete = last === null;
+        if (last === null) this.#completeCopy(cursor, records);
+        else copy.last = last;
+      });
+      return isComplete;
+    } catch (error) {
+      this.#abandonCopy();
+      throw error;
+    } finally {
+      cursor.raw.close();
+      snapshot.end();
+    }
+  }
+
+  #completeCopy(cursor: RecordCursor, copy: RecordWriter): void {
+    const totals = readTotals(cursor, this.#file.lastTransaction);
+    if (!isSameTally(totals, copy.totals)) throw this.#file.damage('records are out of date');
+    copy.totals.nextNode = totals.nextNode;
+  }
+
+  /** Replaces the file by its complete copy. After an error it is unknown which of them a restart
+   * would use, so nothing more may be written. */
+  switchToCopy(): void {
+    const copy = this.#copy;
+    if (copy === null) return;
+    this.#copy = null;
+    const file = openToWrite(publish(copy.file), this.#fileBytesMax);
+    this.#replaced.set(this.path, this.#file);
+    this.#file = file;
+  }
+
+  /** Removes a replaced file. That may take long, and so its last user must be this thread. */
+  removeReplaced(path: string): void {
+    this.#replaced.get(path)?.close();
+    this.#replaced.delete(path);
+    removeFile(path);
+  }
+
+  #abandonCopy(): void {
+    if (this.#copy === null) return;
+    this.#copy.file.close();
+    removeFile(this.#copy.file.path);
+    this.#copy = null;
+  }
+
+  close(): void {
+    this.#abandonCopy();
+    for (const path of this.#replaced.keys()) this.removeReplaced(path);
+    this.#file.close();
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Verifies a store in a child process, because LMDB may crash on a damaged page. A crash counts as
+ * damage.
+ *
+ * A store in use is verified in slices, between its batches. One long transaction would keep LMDB
+ * from reusing pages. Invariant: `tally` is that of the current records up to `last`, because the
+ * store adds what its batches change there. At the end it must equal the totals.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { StoreError } from '../../base/store.js';
+import { addonPath } from './addon-path.js';
+import { verifierSource } from './helper-sources.js';
+import { damageIn } from './lmdb-pages.js';
+import { totalsKey } from './record-cursor.js';
+import { addTo, isSameTally, type Tally } from './record-totals.js';
+import { storeError, toThrow } from './store-error.js';
+import { currentFile } from './store-files.js';
+import type { Slice, SliceRequest, SliceResponse } from './verifier-messages.js';
+
+/** A batch waits for at most one slice, which takes 5 to 30 ms. */
+const sliceBytes = 1024 * 1024;
+
+/** A slice that takes longer fails, so that batches go on. That is no proof of damage. */
+const sliceTimeoutMillis = 60_000;
+
+/** How a program ends that reads beyond its memory, or fails an assertion. */
+const crashSignals = ['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGILL', 'SIGFPE', 'SIGTRAP'];
+/** Windows reports that as an exit code from here on. */
+const crashCodeMin = 0xc000_0000;
+
+/** How to verify. */
+export interface VerifyOptions {
+  /** @default unlimited */
+  readonly bytesPerSecond?: number;
+  /** Is called after each slice, with the bytes that it had. */
+  readonly onProgress?: (bytes: number) => void;
+  /** Ends the verification, with the code ABORT_ERR. */
+  readonly signal?: AbortSignal;
+}
+
+/** How far the records are verified. */
+export interface Progress {
+  last: string;
+  readonly tally: Tally;
+}
+
+/** Runs `slice` with the current file, while nothing is written. */
+export type BetweenBatches = <T>(slice: (path: string) => Promise<T>) => Promise<T>;
+
+/**
+ * Verifies a store that nobody writes: all pages, and all rows. It changes nothing.
+ * @returns null if it is intact or does not exist. Otherwise the code is DAMAGED, or says why it
+ * could not be verified.
+ */
+export function verifyStore(
+  directory: string,
+  options: VerifyOptions = {},
+): Promise<StoreError | null> {
+  return withVerifier(options, async (verifier) => {
+    const path = currentFile(directory);
+    if (path !== null) await verifier.verifyFile(path);
+  });
+}
+
+/** Runs `verify` with a new verifier. @returns what it threw, or null */
+export async function withVerifier(
+  options: VerifyOptions,
+  verify: (verifier: Verifier) => Promise<void>,
+): Promise<StoreError | null> {
+  let verifier: Verifier | undefined;
+  try {
+    verifier = new Verifier(options);
+    await verify(verifier);
+    return null;
+  } catch (error) {
+    return storeError(error);
+  } finally {
+    await verifier?.stop();
+  }
+}
+
+/** A child process. Its methods reject with `StoreDamageError`, or with an error with a `code`. */
+export class Verifier {
+  readonly #options: VerifyOptions;
+  readonly #addon = addonPath();
+  readonly #child: ChildProcess;
+  readonly #ready: Promise<unknown>;
+  /** Resolves when the process has ended, with the reason, and whether it crashed. */
+  readonly #ended: Promise<{ reason: string; isCrash: boolean }>;
+
+  constructor(options: VerifyOptions) {
+    this.#options = options;
+    // "-" reads the program from standard input. The single executable imitates that.
+    const child = spawn(process.execPath, ['-'], {
+      stdio: ['pipe', 'ignore', 'ignore', 'ipc'],
+      // biome-ignore lint/style/noProcessEnv: Node may need it to start, but not with our options.
+      env: { ...process.env, NODE_OPTIONS: '--max-semi-space-size=1', NODE_V8_COVERAGE: '' },
+      windowsHide: true,
+    });
+    this.#child = child;
+    this.#ended = new Promise((resolve) => {
+      child.on('error', ({ message }) => resolve({ reason: message, isCrash: false }));
+      child.on('exit', (code, signal) => {
+        const isCrash = crashSignals.includes(signal ?? '') || (code ?? 0) >= crashCodeMin;
+        resolve({ reason: signal ?? `code ${code}`, isCrash });
+      });
+    });
+    this.#ready = new Promise((resolve) => child.once('message', resolve));
+    child.stdin?.on('error', () => undefined).end(`${verifierSource()}\nprocess.send('ready');`);
+  }
+
+  /** Verifies the pages and the records of a file that nobody writes. */
+  async verifyFile(path: string): Promise<void> {
+    await this.#start();
+    for (let isLast = false; !isLast; ) {
+      const slice = await this.#ask(path, null);
+      await this.#pace(slice);
+      isLast = slice.isLast;
+    }
+    await this.verifyRecords(noProgress(), (slice) => slice(path));
+  }
+
+  /** Verifies the records, while batches are written. */
+  async verifyRecords(progress: Progress, betweenBatches: BetweenBatches): Promise<void> {
+    await this.#start();
+    const verifySlice = async (path: string): Promise<Slice> => {
+      const slice = await this.#ask(path, progress.last);
+      const { tally, last, totals } = slice.records as NonNullable<Slice['records']>;
+      addTo(progress.tally, tally.count, tally.sum);
+      progress.last = last;
+      if (!slice.isLast || isSameTally(progress.tally, totals)) return slice;
+      throw damageIn(path, 'records are out of date');
+    };
+    for (let isLast = false; !isLast; ) {
+      const slice = await betweenBatches(verifySlice);
+      await this.#pace(slice);
+      isLast = slice.isLast;
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#child.kill('SIGKILL');
+    await this.#ended;
+  }
+
+  /** A crash before the process has read the store says nothing about it. */
+  async #start(): Promise<void> {
+    const end = await Promise.race([this.#ended, this.#ready.then(() => null)]);
+    if (end === null) return;
+    throw toThrow({ code: 'ECHILD', message: `the store's verifier cannot start (${end.reason})` });
+  }
+
+  async #ask(path: string, after: string | null): Promise<Slice> {
+    const request: SliceRequest = { addon: this.#addon, path, after, bytesMax: sliceBytes };
+    const timeout = setTimeout(() => this.#child.kill('SIGKILL'), sliceTimeoutMillis);
+    const response = await new Promise<SliceResponse | null>((resolve) => {
+      const onClose = (): void => resolve(null);
+      this.#child.once('disconnect', onClose).once('message', (message: SliceResponse) => {
+        this.#child.off('disconnect', onClose);
+        resolve(message);
+      });
+      this.#child.send(request, (error) => error && resolve(null));
+    }).finally(() => clearTimeout(timeout));
+    if (response === null) {
+      const { reason, isCrash } = await this.#ended;
+      if (isCrash) throw damageIn(path, `reading it ends a process with ${reason}`);
+      throw toThrow({ code: 'ECHILD', message: `${path}: the verifier has ended (${reason})` });
+    }
+    if ('error' in response) throw toThrow(response.error);
+    return response;
+  }
+
+  async #pace({ bytes, isLast }: Slice): Promise<void> {
+    const { bytesPerSecond, onProgress, signal } = this.#options;
+    onProgress?.(bytes);
+    const millis = bytesPerSecond === undefined || isLast ? 0 : (1000 * bytes) / bytesPerSecond;
+    await sleep(millis, undefined, { signal });
+  }
+}
+
+/** The progress before the first record. */
+export function noProgress(): Progress {
+  return { last: totalsKey, tally: { count: 0, sum: 0 } };
+}

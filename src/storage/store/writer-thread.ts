@@ -1,0 +1,80 @@
+/**
+ * The writer's thread, as the main thread sees it. It keeps the process alive only while it works.
+ */
+
+import { Worker } from 'node:worker_threads';
+import { writerSource } from './helper-sources.js';
+import { toThrow } from './store-error.js';
+import {
+  type WriterRequest,
+  type WriterResponse,
+  type WriterResults,
+  type WriterSetup,
+  writerState,
+} from './writer-messages.js';
+
+/** A process that exits waits this long for a disk that hangs, milliseconds. */
+const exitTimeoutMillis = 30_000;
+
+/** The states of the running threads. */
+const running = new Set<Int32Array>();
+
+function stopAllWriters(): void {
+  const { idle, busy, exiting } = writerState;
+  for (const state of running) {
+    while (Atomics.compareExchange(state, 0, idle, exiting) === busy) {
+      if (Atomics.wait(state, 0, busy, exitTimeoutMillis) === 'timed-out') break;
+    }
+  }
+}
+
+/** Serves one request at a time. */
+export class WriterThread {
+  readonly #worker: Worker;
+  #respond: (response: WriterResponse) => void = () => undefined;
+  #end: WriterResponse | null = null;
+
+  constructor(addon: string, directory: string) {
+    const state = new Int32Array(new SharedArrayBuffer(4));
+    this.#worker = new Worker(writerSource(), {
+      eval: true,
+      // Options of this process, such as loaders and profilers, are not meant for the thread.
+      execArgv: [],
+      workerData: { addon, directory, state } satisfies WriterSetup,
+      // Its objects live for microseconds. V8 would give them up to 48 MiB.
+      resourceLimits: { maxYoungGenerationSizeMb: 3 },
+    });
+    if (running.add(state).size === 1) process.on('exit', stopAllWriters);
+    const end = (reason: string): void => {
+      const message = `${directory}: the store's writer has ended (${reason})`;
+      this.#end ??= { error: { code: 'EIO', message } };
+      this.#respond(this.#end);
+    };
+    this.#worker.on('message', (response: WriterResponse) => this.#respond(response));
+    this.#worker.on('error', (error) => end(error.message));
+    this.#worker.on('exit', (code) => {
+      running.delete(state);
+      if (running.size === 0) process.off('exit', stopAllWriters);
+      end(`code ${code}`);
+    });
+  }
+
+  /** Rejects with `StoreDamageError`, or with an error that has a `code`. */
+  async call<R extends WriterRequest>(request: R): Promise<WriterResults[R['kind']]> {
+    this.#worker.ref();
+    const response = await new Promise<WriterResponse>((resolve) => {
+      this.#respond = resolve;
+      if (this.#end !== null) resolve(this.#end);
+      else this.#worker.postMessage(request, request.kind === 'write' ? request.chunks : []);
+    });
+    this.#worker.unref();
+    if ('error' in response) throw toThrow(response.error);
+    return response.result as WriterResults[R['kind']];
+  }
+
+  /** Ends the thread, which must be idle. */
+  async stop(): Promise<void> {
+    this.#worker.ref();
+    await this.#worker.terminate();
+  }
+}
