@@ -64,14 +64,13 @@ export function scanRows(cursor: RecordCursor, span: RowSpan, isUp: boolean, tak
   for (;;) {
     if (cursor.key.startsWith(level.node)) {
       const segment = cursor.key.slice(level.node.length);
-      const key = level.prefix + segment;
       if (segment.length === segmentLength) {
         if (level.parent === null && isBranchBeyond(segment, span, isUp)) return;
-        const start = segmentAt(segment === level.start ? bound : null, key.length);
-        level = { node: childNode(cursor), prefix: key, start, parent: level, branch: cursor.key };
+        level = levelBelow(level, cursor, bound);
         enter(cursor, level, isUp);
         continue;
       }
+      const key = level.prefix + segment;
       if (isBeyond(key, span, isUp) || !take(key, cursor.value())) return;
     } else {
       if (level.parent === null) return;
@@ -81,6 +80,14 @@ export function scanRows(cursor: RecordCursor, span: RowSpan, isUp: boolean, tak
     if (isUp) cursor.next();
     else cursor.previous();
   }
+}
+
+/** The level to which the branch at the cursor leads. @param bound where the scan began */
+function levelBelow(parent: Level, cursor: RecordCursor, bound: string | null): Level {
+  const segment = cursor.key.slice(parent.node.length);
+  const prefix = parent.prefix + segment;
+  const start = segmentAt(segment === parent.start ? bound : null, prefix.length);
+  return { node: childNode(cursor), prefix, start, parent, branch: cursor.key };
 }
 
 /** Moves to the first record of a node that a scan visits, or out of the node if there is none. */
