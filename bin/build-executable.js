@@ -1,21 +1,26 @@
 /**
  * Puts the built program and Node itself into one file, for machines without Node. `make
  * executable` runs it with a Node that can do this. The first argument may name the file `node` of
- * another platform, in the same version.
+ * another platform, in the same version. LMDB_ADDON must then name the addon for that platform.
  */
 
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { resolve } from 'node:path';
 import { build } from 'esbuild';
+import { addonPath } from '../dist/storage/store/addon-path.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
 const folder = 'dist/executable';
 const main = `${folder}/quorate.mjs`;
 const executable = process.argv[2] ?? process.execPath;
+const addon = process.env.LMDB_ADDON;
+if (process.argv[2] !== undefined && addon === undefined) {
+  throw new Error('set LMDB_ADDON to the file node.napi*.node of @lmdb/lmdb-SYSTEM-PROCESSOR');
+}
 
 await build({
-  entryPoints: ['bin/quorate.js'],
+  entryPoints: ['bin/executable.js'],
   outfile: main,
   bundle: true,
   platform: 'node',
@@ -27,6 +32,7 @@ const settings = {
   main,
   mainFormat: 'module',
   executable,
+  assets: { lmdb: addon ?? addonPath() },
   output: `${folder}/quorate${executable.endsWith('.exe') ? '.exe' : ''}`,
   disableExperimentalSEAWarning: true,
 };

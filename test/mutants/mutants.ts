@@ -38,6 +38,7 @@ import { replicationMutants } from './replication-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
 import { storageMutants } from './storage-mutants.js';
+import { storeMutants } from './store-mutants.js';
 import { streamMutants } from './stream-mutants.js';
 import { transferMutants } from './transfer-mutants.js';
 import { watchMutants } from './watch-mutants.js';
@@ -75,6 +76,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...clusterMutants,
   ...spaceMutants,
+  ...storeMutants,
   ...cliMutants,
   ...argumentMutants,
   ...processMutants,

@@ -6,7 +6,7 @@
 
 // time limit: 180 s
 
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -42,16 +42,24 @@ test.after(async () => {
   fs.rmSync(folder, { recursive: true });
 });
 
-/** A registry that has this package alone. */
+/** A registry that has only this package, and the storage engine for this system. */
 function createRegistry(): Server {
+  const engine = `@lmdb/lmdb-${process.platform}-${process.arch}`;
+  const enginePacked = path.join(folder, 'engine.tgz');
+  execFileSync('tar', ['-cf', enginePacked, '-C', 'node_modules/@lmdb', path.basename(engine)]);
   return createServer((request, response) => {
-    if (request.url?.endsWith('.tgz')) return response.end(fs.readFileSync(packed));
-    if (request.url !== '/quorate') return response.writeHead(404).end('{}');
-    const dist = { tarball: `http://${request.headers.host}/quorate/-/quorate-${version}.tgz` };
-    const { dependencies, bin, engines } = JSON.parse(fs.readFileSync('package.json', 'utf8'));
-    const versions = { [version]: { name: 'quorate', version, dependencies, bin, engines, dist } };
+    const [name, file] = decodeURIComponent(request.url ?? '')
+      .slice(1)
+      .split('/-/');
+    if (name !== 'quorate' && name !== engine) return response.writeHead(404).end('{}');
+    if (file !== undefined)
+      return response.end(fs.readFileSync(name === engine ? enginePacked : packed));
+    const directory = name === engine ? `node_modules/${engine}` : '.';
+    const manifest = JSON.parse(fs.readFileSync(`${directory}/package.json`, 'utf8'));
+    const dist = { tarball: `http://${request.headers.host}/${name}/-/package.tgz` };
+    const versions = { [manifest.version]: { ...manifest, dist } };
     return response.end(
-      JSON.stringify({ name: 'quorate', 'dist-tags': { latest: version }, versions }),
+      JSON.stringify({ name, 'dist-tags': { latest: manifest.version }, versions }),
     );
   });
 }
@@ -66,7 +74,7 @@ async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
 /** Installs the package into an empty folder, without a word of warning. */
 async function install(into: string, spec: string): Promise<void> {
   fs.mkdirSync(into);
-  assert.match(await npm(into, 'install', spec), /^\s*added 1 package in \w+\s*$/);
+  assert.match(await npm(into, 'install', spec), /^\s*added 2 packages in \w+\s*$/);
 }
 
 /** The example of the README. */

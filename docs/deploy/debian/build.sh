@@ -16,6 +16,10 @@ tar -xzf "$tree/$packed" -C "$program" --strip-components=1
 rm "$tree/$packed"
 mv "$program/docs" "$program/CHANGELOG.md" "$program/README.md" "$doc"
 mv "$program/LICENSE" "$doc/copyright"
+# The storage engine, for the architecture of this machine.
+architecture=$(dpkg --print-architecture)
+engine=node_modules/@lmdb/lmdb-linux-$(node -p process.arch)
+install -D -m 644 -t "$program/$engine" "$engine/package.json" "$engine/node.napi.glibc.node"
 ln -s ../lib/quorate/bin/quorate.js "$tree/usr/bin/quorate"
 
 install -D -m 644 docs/deploy/quorate.service "$tree/usr/lib/systemd/system/quorate.service"
@@ -31,9 +35,10 @@ complete fish fish/vendor_completions.d quorate.fish
 # The tilde sorts a version in development before the release.
 version=$(node -p "require('./package.json').version.replace('-', '~')")
 mkdir "$tree/DEBIAN"
-sed "s/@VERSION@/$version/" docs/deploy/debian/control >"$tree/DEBIAN/control"
+sed "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/" \
+  docs/deploy/debian/control >"$tree/DEBIAN/control"
 echo /etc/quorate/server.yaml >"$tree/DEBIAN/conffiles"
 for script in postinst prerm postrm; do
   install -m 755 "docs/deploy/debian/$script" "$tree/DEBIAN/$script"
 done
-dpkg-deb --root-owner-group --build "$tree" "dist/quorate_${version}_all.deb"
+dpkg-deb --root-owner-group --build "$tree" "dist/quorate_${version}_$architecture.deb"

@@ -1,14 +1,19 @@
 /**
  * Finds LMDB's addon. npm installs the one for this system as an optional dependency. The single
- * executable replaces this module by one that unpacks the addon.
+ * executable contains it (bin/executable.js).
  */
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
+/** The single executable sets this before it runs the program. */
+const unpack = Symbol.for('quorate.unpackAddon');
+
 /** The file of the addon for Node-API, which is the same for all versions of Node. */
 export function addonPath(): string {
+  const unpacked = (globalThis as { [unpack]?: () => string })[unpack]?.();
+  if (unpacked !== undefined) return unpacked;
   const name = `@lmdb/lmdb-${process.platform}-${process.arch}`;
   let directory: string;
   try {

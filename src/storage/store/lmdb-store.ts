@@ -22,17 +22,30 @@ import { LmdbFile, loadAddon } from './lmdb-file.js';
 import { addTo } from './record-totals.js';
 import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.js';
 import { Snapshot } from './snapshot.js';
+import { StartCount } from './start-count.js';
 import { storeError, toThrow } from './store-error.js';
 import { currentFile, openToRead } from './store-files.js';
-import { noProgress, type Progress, type VerifyOptions, withVerifier } from './verifier.js';
+import {
+  noProgress,
+  type Progress,
+  type VerifyOptions,
+  verifyStore,
+  withVerifier,
+} from './verifier.js';
 import { WriterThread } from './writer-thread.js';
 
 /** How to open a store. */
 export interface StoreOptions {
   /** Changes nothing in the directory. The store must exist, and no process may write it. */
   readonly readOnly?: boolean;
+  /** If set, a store whose process keeps crashing is verified first, and this is told before. */
+  readonly onVerify?: () => void;
   /** Is told when the store has given space back. */
   readonly onShrink?: (before: StoreSizes, after: StoreSizes) => void;
+}
+
+interface OpenedOptions extends StoreOptions {
+  readonly starts: StartCount | null;
 }
 
 /**
@@ -43,16 +56,25 @@ export interface StoreOptions {
 export async function openStore(directory: string, options: StoreOptions = {}): Promise<LmdbStore> {
   const addon = addonPath();
   loadAddon(addon);
+  const starts = options.onVerify === undefined ? null : new StartCount(directory);
+  if (starts?.keepsCrashing) {
+    options.onVerify?.();
+    const error = await verifyStore(directory);
+    if (error?.code === 'DAMAGED') throw toThrow(error);
+    if (error === null) starts.clear();
+  }
+  starts?.add();
   const writer = options.readOnly ? null : new WriterThread(addon, directory);
   let file: LmdbFile | undefined;
   try {
     const path = writer === null ? currentFile(directory) : await writer.call({ kind: 'open' });
     if (path === null) throw toThrow({ code: 'ENOENT', message: `${directory}: has no store` });
     file = writer === null ? openToRead(path) : openShared(path);
-    return new LmdbStore(directory, file, writer, options);
+    return new LmdbStore(directory, file, writer, { ...options, starts });
   } catch (error) {
     file?.close();
     await writer?.stop();
+    starts?.clear();
     throw error;
   }
 }
@@ -66,7 +88,7 @@ function openShared(path: string): LmdbFile {
 export class LmdbStore implements Store {
   readonly #directory: string;
   readonly #writer: WriterThread | null;
-  readonly #options: StoreOptions;
+  readonly #options: OpenedOptions;
   readonly #policy = new ShrinkPolicy();
   readonly #timer: NodeJS.Timeout | undefined;
   readonly #closing = new AbortController();
@@ -88,7 +110,7 @@ export class LmdbStore implements Store {
     directory: string,
     file: LmdbFile,
     writer: WriterThread | null,
-    options: StoreOptions,
+    options: OpenedOptions,
   ) {
     this.#directory = directory;
     this.#writer = writer;
@@ -229,6 +251,7 @@ export class LmdbStore implements Store {
     // All batches are on disk, so a failure here loses nothing.
     await this.#turn(async () => this.#writer?.call({ kind: 'close' })).catch(() => undefined);
     await this.#writer?.stop();
+    this.#options.starts?.clear();
   }
 
   /** Runs `work` when all that asked before have had their turn. */

@@ -22,6 +22,7 @@ process.on('message', (request: SliceRequest) => {
 });
 // A terminal sends these to the parent too, which decides.
 for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => undefined);
+process.send?.('ready');
 
 function nextPages({ path, bytesMax }: SliceRequest): Slice {
   pages ??= checkPages(path);

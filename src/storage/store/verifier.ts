@@ -92,7 +92,7 @@ export class Verifier {
 
   constructor(options: VerifyOptions) {
     this.#options = options;
-    // "-" reads the program from standard input. The single executable imitates that.
+    // "-" reads the program from standard input. The single executable has it inside.
     const child = spawn(process.execPath, ['-'], {
       stdio: ['pipe', 'ignore', 'ignore', 'ipc'],
       // biome-ignore lint/style/noProcessEnv: Node may need it to start, but not with our options.
@@ -108,7 +108,7 @@ export class Verifier {
       });
     });
     this.#ready = new Promise((resolve) => child.once('message', resolve));
-    child.stdin?.on('error', () => undefined).end(`${verifierSource()}\nprocess.send('ready');`);
+    child.stdin?.on('error', () => undefined).end(verifierSource());
   }
 
   /** Verifies the pages and the records of a file that nobody writes. */

@@ -1,0 +1,35 @@
+/**
+ * The entry of the single executable. It supplies what the store otherwise gets from npm and Node:
+ * the file of LMDB's addon, and a process that runs the verifier.
+ */
+
+import { mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { getRawAsset } from 'node:sea';
+
+let path;
+
+globalThis[Symbol.for('quorate.unpackAddon')] = unpackAddon;
+const isVerifier = process.argv[2] === '-' && process.send !== undefined;
+if (isVerifier) void import('../dist/storage/store/verifier-main.js');
+else void import('./quorate.js');
+
+/** Unpacks the addon into a private temporary directory, once. */
+function unpackAddon() {
+  if (path !== undefined) return path;
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-'));
+  const file = join(directory, 'lmdb.addon');
+  writeFileSync(file, new Uint8Array(getRawAsset('lmdb')), { mode: 0o500 });
+  const remove = () => rmSync(directory, { recursive: true, force: true });
+  if (process.platform === 'linux') {
+    // The open file needs no name, so even a kill leaves nothing behind.
+    path = `/proc/${process.pid}/fd/${openSync(file, 'r')}`;
+    remove();
+  } else {
+    path = file;
+    // Windows cannot remove a loaded file.
+    if (process.platform !== 'win32') process.on('exit', remove);
+  }
+  return path;
+}

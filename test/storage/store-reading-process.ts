@@ -1,0 +1,32 @@
+/**
+ * Reads each row of the store with flipped bits, and prints "right", "wrong" or "damage".
+ */
+
+import { StoreDamageError } from '../../src/base/store.js';
+import { openStore } from '../../src/storage/store/lmdb-store.js';
+import { numbered, scanned, text } from './store-fixture.js';
+
+const rows = [...numbered('k', 2000, 40), ...numbered('v', 4, 6000)];
+const outcomes = new Set<string>();
+
+function noteError(error: unknown): null {
+  if (!(error instanceof StoreDamageError)) throw error;
+  outcomes.add('damage');
+  return null;
+}
+
+/** Goes on after damage, which must not hide a wrong answer to a later read. */
+function check(isRight: () => boolean): void {
+  try {
+    if (!isRight()) outcomes.add('wrong');
+  } catch (error) {
+    noteError(error);
+  }
+}
+
+const store = await openStore(process.argv[2] ?? '', { readOnly: true }).catch(noteError);
+if (store !== null) {
+  for (const [key, value] of rows) check(() => text(store.get(key)) === text(value));
+  check(() => scanned(store).join() === rows.map(([key, value]) => `${key}=${text(value)}`).join());
+}
+console.log(['wrong', 'damage'].find((outcome) => outcomes.has(outcome)) ?? 'right');

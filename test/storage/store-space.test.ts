@@ -1,0 +1,85 @@
+/**
+ * The store gives space back while it is in use, and survives a full disk.
+ */
+
+// long: it writes about 100 MB
+
+import { execFileSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../src/base/rng.js';
+import { openStore } from '../../src/storage/store/lmdb-store.js';
+import { verifyStore } from '../../src/storage/store/verifier.js';
+import { namespaces, root, testWith } from '../requirements.js';
+import { MemoryStore } from '../sim/memory-store.js';
+import { sample } from '../soak.js';
+import {
+  assertSame,
+  close,
+  newDirectory,
+  numbered,
+  randomBatch,
+  scanned,
+  tryWrite,
+  write,
+} from './store-fixture.js';
+
+/** Commands of the system, for root. */
+const system = { mount: 'mount', unmount: 'umount' };
+
+test('copies and scrubs keep up with batches, and views keep their file', async () => {
+  const [directory, reference, rng] = [newDirectory(), new MemoryStore(), new Rng(4)];
+  const store = await openStore(directory);
+  for (const each of [store, reference]) await write(each, numbered('a', 6000, 1000));
+  const [view, rows] = [store.view(), scanned(store)];
+  for (let round = 0; round < sample(2, 100); round++) {
+    const results: unknown[] = [];
+    for (const work of [store.shrink(), store.scrub()]) void work.then((end) => results.push(end));
+    while (results.length < 2) {
+      const batch = randomBatch(rng, 100, 50);
+      for (const each of [store, reference]) await write(each, batch);
+    }
+    assert.equal(results, [null, null]);
+    assertSame(scanned(store), scanned(reference));
+  }
+  assertSame(scanned(view), rows);
+  await close(store);
+  const modes = fs.readdirSync(directory).map((name) => fs.statSync(join(directory, name)).mode);
+  assert.equal(modes, [0o100600, 0o100600]);
+  assert.equal(await verifyStore(directory), null);
+});
+
+const onSmallDisk = testWith(root, namespaces('--mount'));
+
+onSmallDisk('a full disk changes nothing, and space comes back by itself', async () => {
+  const directory = newDirectory();
+  execFileSync(system.mount, ['-t', 'tmpfs', '-o', 'size=24m', 'small', directory]);
+  try {
+    let onShrink = (): void => undefined;
+    const store = await openStore(directory, { onShrink: () => onShrink() });
+    await write(store, numbered('a', 10, 100));
+    await write(store, numbered('b', 190, 100_000));
+    const rows = scanned(store);
+    for (const length of [100_000, 3000]) {
+      assert.is((await tryWrite(store, numbered('c', (1e7 / length) | 0, length)))?.code, 'ENOSPC');
+      assertSame(scanned(store), rows);
+    }
+    assert.is((await store.shrink())?.code, 'ENOSPC');
+    await write(store, numbered('b', 190, null));
+    await new Promise<void>((resolve, reject) => {
+      const timeout = setTimeout(() => reject(new Error('the store does not shrink')), 30_000);
+      onShrink = () => resolve(clearTimeout(timeout));
+    });
+    assert.ok(store.sizes.fileBytes < 100_000);
+    assertSame(scanned(store), rows.slice(0, 10));
+    await write(store, numbered('c', 100, 100_000));
+    await close(store);
+    assert.equal(await verifyStore(directory), null);
+  } finally {
+    execFileSync(system.unmount, ['-l', directory]);
+  }
+});
+
+test.run();
