@@ -13,7 +13,6 @@ import type { Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RetainedRecords } from '../../machine/streams/retained-records.js';
-import type { CoreStatus } from '../../raft/status.js';
 import type { Index } from '../../raft/types.js';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
 import type {
@@ -49,7 +48,7 @@ const retryMillis = 10 * 60 * 1000;
 /** Dependencies of `SegmentCleaner`. */
 export interface SegmentCleanerDeps extends RetainedEntryDeps {
   readonly machine: Pick<Machine, 'retainedRecords'>;
-  readonly core: { status(): Pick<CoreStatus, 'persisted' | 'baseIndex'> };
+  readonly core: { status(): { readonly persisted: Index } };
   readonly store: Pick<LogStore, 'readRecords' | 'archive'>;
   readonly log: Log;
   /** Whether a backup needs records that were trimmed since it began. */
@@ -134,14 +133,11 @@ export class SegmentCleaner {
     for (const [segmentId, at] of this.#retryAt) {
       if (at <= this.#now) this.#retryAt.delete(segmentId);
     }
-    const { baseIndex } = this.#deps.core.status();
     const sources = files.map((file, at): Source => {
       const measuredBytes = measured[at] as number;
       // A file that the cleaner wrote was full then, even if the estimate was too low.
       const share = Math.min(1, measuredBytes / (file.recordBytes ?? file.bytes));
-      // Followers may still need all entries after the base.
-      const isExcluded =
-        file.last > baseIndex || file.bytes === 0 || this.#retryAt.has(file.segmentId);
+      const isExcluded = file.bytes === 0 || this.#retryAt.has(file.segmentId);
       const liveBytes = isExcluded ? Number.POSITIVE_INFINITY : share * file.bytes;
       return { ...file, measuredBytes, liveBytes };
     });

@@ -8,19 +8,13 @@
 import { assert } from '../../base/assert.js';
 import type { Index } from '../../raft/types.js';
 import { type Disk, type DiskError, inSequence, stepsOf } from '../disk/disk.js';
-import { type ArchivedSegment, foreignSegmentsFrom } from '../segments/manifest.js';
+import type { ArchivedSegment } from '../segments/manifest.js';
 import { segmentPath } from '../segments/segment-files.js';
 import type { SegmentIndex, SegmentRange } from '../segments/segment-index.js';
 import { scanArchived } from '../segments/segment-scan.js';
 import type { ArchiveFile, RecordsDone } from './log-store.js';
 import { nothingFor, readScattered, type WantedEntries } from './scattered-reader.js';
-import {
-  type BatchFiles,
-  type BatchLookup,
-  type ReadDone,
-  type ReadRange,
-  WalReader,
-} from './wal-reader.js';
+import type { BatchFiles } from './wal-reader.js';
 
 interface ArchiveDeps extends BatchFiles {
   readonly disk: Disk;
@@ -83,28 +77,8 @@ export class LogArchive {
     return this.#find(index) !== null;
   }
 
-  /** Whether an entry is in a segment of this server's own log, which has all entries in full. */
-  holdsWhole(index: Index): boolean {
-    return (this.#find(index)?.segmentId ?? foreignSegmentsFrom) < foreignSegmentsFrom;
-  }
-
-  /** Reads entries up to the end of the segment with the first one, which must be whole. */
-  read(wanted: ReadRange, done: ReadDone): void {
-    const range = this.#find(wanted.first);
-    assert(range !== null, 'the archive is asked for what it holds');
-    this.#load(range, (error, batches) => {
-      if (batches === null) return done(error, []);
-      const lookup: BatchLookup = {
-        segmentOf: () => batches,
-        lastOf: (_, at) => (at + 1 < batches.count ? batches.firstAt(at + 1) - 1 : range.last),
-      };
-      const last = Math.min(wanted.last, range.last);
-      new WalReader(lookup, this.#deps).read({ ...wanted, last }, done);
-    });
-  }
-
   /** See `LogStore.readRecords`. The first entry must be within an archived range. */
-  readRecords(wanted: WantedEntries, done: RecordsDone): void {
+  read(wanted: WantedEntries, done: RecordsDone): void {
     const range = this.#find(wanted.indexes[0] as Index);
     assert(range !== null, 'the archive is asked for what it holds');
     const { first, last } = range;

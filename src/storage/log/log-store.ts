@@ -158,9 +158,8 @@ export interface LogStore {
   append(batch: LogBatch, done: () => void): void;
   /**
    * Reads entries firstIndex … lastIndex. The result may end early: after `bytesMax` (but it has at
-   * least one entry), or at the end of an archived range. It is empty if `firstIndex` is not in the
-   * log, or only in a copy of records, whose entries may be incomplete. A damaged entry is an error
-   * with file and offset.
+   * least one entry). It is empty if `firstIndex` is not in the log: the archive is never read,
+   * because its entries may be incomplete. A damaged entry is an error with file and offset.
    */
   read(
     firstIndex: Index,

@@ -62,15 +62,12 @@ export function validateBatch(
   return damageError({ file, offset, entries, reason: 'a checksum is wrong' });
 }
 
-/** Finds the batches of consecutive entries. */
-export type BatchLookup = Pick<LogIndex, 'segmentOf' | 'lastOf'>;
-
 /** Reader of one log. */
 export class WalReader {
-  readonly #index: BatchLookup;
+  readonly #index: LogIndex;
   readonly #files: BatchFiles;
 
-  constructor(index: BatchLookup, files: BatchFiles) {
+  constructor(index: LogIndex, files: BatchFiles) {
     this.#index = index;
     this.#files = files;
   }

@@ -144,15 +144,13 @@ export class Wal implements LogStore {
 
   read(firstIndex: Index, lastIndex: Index, bytesMax: number, done: ReadDone): void {
     const last = Math.min(lastIndex, this.#readableLast);
-    const isLive = firstIndex >= this.#index.firstIndex;
-    if (firstIndex > last || !(isLive || this.#keeper.archive.holdsWhole(firstIndex))) {
+    if (firstIndex > last || firstIndex < this.#index.firstIndex) {
       this.#deps.clock.afterTurn(() => done(null, []));
       return;
     }
     const cuts = this.#cuts;
     const { moves } = this.#keeper;
-    const reader = isLive ? this.#reader : this.#keeper.archive;
-    reader.read({ first: firstIndex, last, bytesMax }, (error, entries) => {
+    this.#reader.read({ first: firstIndex, last, bytesMax }, (error, entries) => {
       // Truncated entries must not be returned, and compaction may have removed a segment that
       // cannot be read. In both cases, read again.
       const isOld = cuts !== this.#cuts || (error !== null && moves !== this.#keeper.moves);
@@ -177,7 +175,7 @@ export class Wal implements LogStore {
       const last = Math.min(this.#readableLast, this.#index.lastOf(batches, batches.count - 1));
       const segment = { batches, first: batches.firstAt(0), last };
       readScattered(this.#files, segment, { indexes, bytesMax }, ended);
-    } else if (archive.holds(index)) archive.readRecords({ indexes, bytesMax }, ended);
+    } else if (archive.holds(index)) archive.read({ indexes, bytesMax }, ended);
     else {
       const missing = nothingFor(indexes, (each) => !isLive(each) && !archive.holds(each));
       this.#deps.clock.afterTurn(() => done(null, missing));
