@@ -8,6 +8,7 @@ import { argumentMutants } from './argument-mutants.js';
 import { authMutants } from './auth-mutants.js';
 import { backupMutants } from './backup-mutants.js';
 import { bootstrapMutants } from './bootstrap-mutants.js';
+import { cleanerMutants } from './cleaner-mutants.js';
 import { cliMutants } from './cli-mutants.js';
 import { clockMutants } from './clock-mutants.js';
 import { cloneMutants } from './clone-mutants.js';
@@ -52,6 +53,7 @@ export const mutants: readonly Mutant[] = [
   ...clockMutants,
   ...snapshotMutants,
   ...compactionMutants,
+  ...cleanerMutants,
   ...transferMutants,
   ...replicaMutants,
   ...streamMutants,

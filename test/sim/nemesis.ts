@@ -210,6 +210,7 @@ export class Nemesis {
     if (content === undefined || content.provenEnd === 0) return;
     this.lost.add(id);
     host.diskFaults.add('rots');
+    this.#world.hasRotted = true;
     const position = this.#rng.below(content.provenEnd);
     this.#world.trace.event(`${host.name}: a bit of ${name} turns at ${position}`);
     content.flip(position, this.#rng.below(8));

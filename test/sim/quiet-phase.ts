@@ -9,6 +9,7 @@ import type { MemberId } from '../../src/raft/types.js';
 import type { BootstrapStrikes } from './bootstrap-faults.js';
 import { coreHosts, isEnough } from './core-hosts.js';
 import type { QueueWork } from './queue-work.js';
+import { checkRecords } from './record-checker.js';
 import type { Shadow } from './shadow.js';
 import type { SimHost } from './sim-host.js';
 import { upgradesClass } from './swarm.js';
@@ -129,6 +130,7 @@ export class QuietPhase {
     runTo(restMillis + settleMillisMax, () => isEven);
     demand(isEven, () => `${settleMillisMax} ms after all was mended: ${this.#unevenness()}`);
     this.#compare();
+    checkRecords(world, runTo);
     this.#queue.finish();
     world.etcd.finish();
     world.zooKeeper.finish();

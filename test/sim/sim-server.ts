@@ -106,6 +106,8 @@ export class SimServer {
   /** True while the server opens its folder. */
   isStarting = true;
   replica: Replica | null = null;
+  /** The log that was opened last. */
+  store: OpenedWal['store'] | null = null;
   readonly #plan: ServerPlan;
   readonly #deps: ServerDeps;
   #fronts: readonly Pick<NativeFront, 'leave'>[] = [];
@@ -410,6 +412,7 @@ export class SimServer {
     const { events } = this.#deps;
     const shadow = events.opened(place, opened);
     this.shadow = shadow;
+    this.store = opened.store;
     const store = watchedLog(opened.store, {
       persisted: () => events.persisted(shadow),
       spaceChanged: (hasSpace) => events.spaceChanged(hasSpace),

@@ -85,6 +85,8 @@ export interface RunResult {
 
 /** A simulated world. */
 export class World {
+  /** A bit of some log was flipped at random, so records may be lost. */
+  hasRotted = false;
   readonly swarm: Swarm;
   readonly scheduler = new Scheduler();
   readonly trace: Trace;
