@@ -81,9 +81,10 @@ test('a full file is not copied again, until half of its records are trimmed', (
   }
   stage.overwrite(1);
   stage.compact();
+  const { length: files } = stage.files;
   stage.clean();
   const copies = stage.wal.log.events.filter((event) => event === 'log segments cleaned');
-  assert.is(copies.length, 1);
+  assert.is(copies.length, files, 'each file is copied once');
   const before = stage.archiveBytes;
   stage.trim('s', 40);
   stage.clean();

@@ -69,8 +69,13 @@ function play(seed: number, strike: (host: SimHost, later: (then: () => void) =>
       writer.pass(40);
     }
     assert.ok(strikes() >= 3, `${strikes()} copies were disturbed`);
-    const isSmall = (host: SimHost): boolean => host.isUp && segmentsOf(host).length <= 10;
-    writer.until(() => hosts.every(isSmall), 'a log stays large', 150_000);
+    // The log itself begins where the compactor has left it. All before it is the archive.
+    const isSmall = (host: SimHost): boolean => {
+      const archive = host.server?.store?.rangesUpTo(0) ?? [];
+      const oldestSegment = Number.parseInt(segmentsOf(host)[0] ?? '', 10);
+      return host.isUp && archive.length <= 4 && oldestSegment > 20;
+    };
+    writer.until(() => hosts.every(isSmall), 'an archive stays large', 150_000);
     writer.pass(3000);
     checkRecords(world, (untilMillis) => world.runTo(untilMillis));
   } finally {
