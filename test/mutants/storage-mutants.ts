@@ -54,7 +54,7 @@ export const storageMutants: readonly Mutant[] = [
     name: 'read-unchecked',
     traps: [40],
     file: 'src/storage/log/wal-reader.ts',
-    from: '    if (isWhole) return null;\n',
+    from: '  if (isWhole) return null;\n',
     to: '    return null;\n',
     killer: { file: 'storage/wal-damage.test.ts', test: 'rots while the log is open' },
     why: 'a rotten entry is sent to followers and readers',

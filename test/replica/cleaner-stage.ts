@@ -39,7 +39,10 @@ export class CleanerStage {
 
   /** @param restart the disk after a crash, and the stage before it. */
   constructor(restart?: { readonly disk: MemoryDisk; readonly of: CleanerStage }) {
-    this.wal = new WalFixture(restart?.disk ?? new MemoryDisk(), { segmentBytesMax });
+    this.wal = new WalFixture(restart?.disk ?? new MemoryDisk(), {
+      segmentBytesMax,
+      directory: 'data/log',
+    });
     this.store = (restart ? this.wal.open() : this.wal.create()).store;
     this.machine = restart?.of.machine ?? new Machine(base);
     this.records = restart?.of.records ?? [];

@@ -8,11 +8,14 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import type { ArchiveFile } from '../../src/storage/log/log-store.js';
 import { checkLog, type Finding } from '../../src/storage/offline/log-check.js';
+import { Scrubber } from '../../src/storage/offline/scrubber.js';
 import { segmentPath } from '../../src/storage/segments/segment-files.js';
 import { text } from '../machine/fixtures.js';
 import { sample } from '../soak.js';
 import type { Fate } from '../storage/memory-disk.js';
+import { newHash } from '../storage/snapshot-fixture.js';
 import { checksum } from '../storage/wal-fixture.js';
 import { CleanerStage, putOf, segmentBytesMax } from './cleaner-stage.js';
 
@@ -29,9 +32,9 @@ function findings(stage: CleanerStage): readonly (Finding | string)[] {
   const { disk } = stage.wal;
   const found: (Finding | string)[] = [];
   const named = new Set(stage.files.map(({ segmentId }) => `${segmentId}.wal`));
-  const order = { disk, checksum, directory: 'data/wal', owner: null };
+  const order = { disk, checksum, directory: 'data/log', owner: null };
   checkLog(order, { found: (each) => found.push(each), read: () => {} }, () => {});
-  disk.list('data/wal', (_, names) => {
+  disk.list('data/log', (_, names) => {
     found.push(...names.filter((name) => name.startsWith('9') && !named.has(name)));
   });
   stage.wal.settle();
@@ -119,8 +122,8 @@ test('nothing is dropped by a state that is ahead of the disk, or during a backu
 
 test('a file with a damaged record stays, is reported, and the others are cleaned', () => {
   const stage = sparse(8);
-  const { segmentId, first, last } = stage.files[3] as (typeof stage.files)[number];
-  const bytes = stage.wal.disk.peek(segmentPath('data/wal', segmentId));
+  const { segmentId, first, last } = stage.files[3] as ArchiveFile;
+  const bytes = stage.wal.disk.peek(segmentPath('data/log', segmentId));
   const at = Buffer.from(bytes).indexOf('record ');
   bytes[at] = 0;
   stage.clean();
@@ -134,6 +137,27 @@ test('a file with a damaged record stays, is reported, and the others are cleane
   assert.equal(stage.read(), stage.records);
 });
 
+test('the scrubber finds the lost header of the only batch in a copy', () => {
+  const stage = sparse(2);
+  stage.clean();
+  const { disk, clock } = stage.wal;
+  const { segmentId } = stage.files[0] as ArchiveFile;
+  const found: string[] = [];
+  const scrub = (): void => {
+    const pace = { bytesPerSecond: 1e12 };
+    const scrubber = new Scrubber('data', pace, { disk, clock, checksum, newHash });
+    scrubber.start({ found: ({ kind }) => found.push(kind), roundEnded: () => {} });
+    clock.fire();
+    stage.wal.settle();
+    scrubber.stop();
+  };
+  scrub();
+  assert.equal(found, []);
+  disk.peek(segmentPath('data/log', segmentId)).fill(0, 512);
+  scrub();
+  assert.equal(found, ['records']);
+});
+
 test('on a disk without any free space, the cleaner works in the reserve', () => {
   const stage = sparse(12);
   const { disk } = stage.wal;
@@ -142,7 +166,7 @@ test('on a disk without any free space, the cleaner works in the reserve', () =>
   disk.spaceBytes = 0;
   stage.clean();
   assert.ok(disk.spaceBytes > 8 * segmentBytesMax, `${disk.spaceBytes} bytes are free`);
-  assert.is(disk.peek('data/wal/reserve').length, segmentBytesMax);
+  assert.is(disk.peek('data/log/reserve').length, segmentBytesMax);
   assert.equal(stage.read(), stage.records);
   assert.equal(findings(stage), []);
 });

@@ -20,7 +20,8 @@ export function* rotAndCrash(stage: Stage): Part<void> {
   );
   const host = stage.hostOf(victim ?? undefined);
   if (victim === null || host === null) return;
-  const segments = host.media.list('/data/log').filter((name) => name.endsWith('.wal'));
+  // Not the copies of records, whose names sort after those of the log.
+  const segments = host.media.list('/data/log').filter((name) => /^0\d+\.wal$/.test(name));
   // The last segment with content. An empty, prepared one may follow.
   const name = segments
     .reverse()

@@ -1,6 +1,6 @@
 /**
- * Reads the log entries that hold kept records, and nothing else: for the cleaner, for followers and
- * for backups. Transactions are reduced to their appends with kept records. Entries that this
+ * Reads the log entries that hold kept records, and nothing else: for the cleaner, for followers
+ * and for backups. Transactions are reduced to their appends with kept records. Entries that this
  * server does not have are skipped.
  *
  * Invariants: a read takes bounded time and memory, however far apart the records are. An entry
