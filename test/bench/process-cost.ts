@@ -35,6 +35,39 @@ export function residentMiB(pids: readonly number[]): readonly number[] | null {
   return found;
 }
 
+/** The memory of a process that the kernel cannot take back, MiB; 0 where it is not known. */
+export function anonymousMiB(pid: number): number {
+  return Number(/^RssAnon:\s+(\d+) kB$/m.exec(read(`/proc/${pid}/status`) ?? '')?.[1] ?? 0) / 1024;
+}
+
+/** The highest value of a figure, which it samples until the end of a `using` block. */
+export class Peak {
+  readonly #measure: () => number;
+  readonly #timer: NodeJS.Timeout;
+  #highest = 0;
+
+  constructor(measure: () => number, everyMillis = 20) {
+    this.#measure = measure;
+    this.#timer = setInterval(() => this.#sample(), everyMillis);
+  }
+
+  /** Returns the highest value since the last call. */
+  take(): number {
+    this.#sample();
+    const highest = this.#highest;
+    this.#highest = 0;
+    return highest;
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+
+  #sample(): void {
+    this.#highest = Math.max(this.#highest, this.#measure());
+  }
+}
+
 function read(file: string): string | null {
   try {
     return readFileSync(file, 'utf8');

@@ -10,22 +10,29 @@ interface Library {
   connect(options: ConnectOptions): Promise<Client>;
 }
 
-const built = new URL('../../dist/index.js', import.meta.url).href;
+/** The root of this clone. */
+export const thisBuild = new URL('../../', import.meta.url);
 
-/** `connect` of the built library. */
-export async function connectBuilt(options: ConnectOptions): Promise<Client> {
-  return ((await import(built)) as Library).connect(options);
+/** `connect` of the built library. @param build the root of a built clone */
+export async function connectBuilt(options: ConnectOptions, build = thisBuild): Promise<Client> {
+  return ((await import(new URL('dist/index.js', build).href)) as Library).connect(options);
 }
 
 /** Connects to the leader, or to the first target. */
-export async function connectQuorate(options: ClientOptions): Promise<LoadClient> {
+export async function connectQuorate(
+  options: ClientOptions,
+  build = thisBuild,
+): Promise<LoadClient> {
   const { targets, isTied, groupRecordsMax } = options;
-  const client = await connectBuilt({
-    targets: isTied ? targets.slice(0, 1) : targets,
-    preferLeader: !isTied,
-    timeoutMillis: 15_000,
-    ...(groupRecordsMax === null ? {} : { groupRecordsMax }),
-  });
+  const client = await connectBuilt(
+    {
+      targets: isTied ? targets.slice(0, 1) : targets,
+      preferLeader: !isTied,
+      timeoutMillis: 15_000,
+      ...(groupRecordsMax === null ? {} : { groupRecordsMax }),
+    },
+    build,
+  );
   return {
     append: (value) => client.append(value),
     appendBatch: (values) => client.appendBatch(values),
@@ -38,7 +45,7 @@ export async function connectQuorate(options: ClientOptions): Promise<LoadClient
       put: (key, value) => client.put(folderKey(key), value),
       putAll: (keys, value) =>
         client.txn({ do: keys.map((key) => ({ put: folderKey(key), value })) }),
-      clear: () => client.delete({ prefix: '/folder/' }),
+      clear: () => client.delete({ prefix: '/folder/' }, { timeoutMillis: 120_000 }),
     },
     close: () => client.close(),
   };

@@ -4,7 +4,8 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { type ServerProcess, Servers, statusAt } from '../process/servers.js';
+import { fileURLToPath } from 'node:url';
+import { type ServerProcess, Servers, type StartOptions, statusAt } from '../process/servers.js';
 import {
   type Cluster,
   type ClusterServer,
@@ -12,7 +13,7 @@ import {
   lookFor,
   type Work,
 } from './peers/cluster.js';
-import { connectQuorate } from './quorate-client.js';
+import { connectQuorate, thisBuild } from './quorate-client.js';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;
@@ -20,12 +21,12 @@ const nearEntries = 100;
 class QuorateServer implements ClusterServer {
   readonly process: ServerProcess;
   readonly #all: Servers;
-  readonly #flags: readonly string[];
+  readonly #options: StartOptions;
 
-  constructor(all: Servers, process: ServerProcess, flags: readonly string[]) {
+  constructor(all: Servers, process: ServerProcess, options: StartOptions) {
     this.#all = all;
     this.process = process;
-    this.#flags = flags;
+    this.#options = options;
   }
 
   get address(): string {
@@ -42,22 +43,25 @@ class QuorateServer implements ClusterServer {
   }
 
   async start(): Promise<void> {
-    await this.#all.start(this.process, { flags: this.#flags });
+    await this.#all.start(this.process, this.#options);
   }
 }
 
 class QuorateCluster implements Cluster {
   readonly #all: Servers;
   readonly #voters: number;
+  readonly #program: string;
   readonly servers: QuorateServer[];
 
-  constructor(all: Servers) {
+  constructor(all: Servers, build: URL) {
     this.#all = all;
+    const program = fileURLToPath(new URL('bin/quorate.js', build));
+    this.#program = program;
     const size = all.all.length;
     this.#voters = size;
     // By default, a sixth and a seventh server would not vote. In etcd and ZooKeeper they do.
     const flags = size === 1 ? [] : ['--expect', `${size}`, '--voters', `${Math.max(size, 5)}`];
-    this.servers = all.all.map((server) => new QuorateServer(all, server, flags));
+    this.servers = all.all.map((server) => new QuorateServer(all, server, { flags, program }));
   }
 
   async start(): Promise<void> {
@@ -84,7 +88,7 @@ class QuorateCluster implements Cluster {
 
   async grow(): Promise<number> {
     const process = await this.#all.place(`server${this.servers.length + 1}`);
-    const server = new QuorateServer(this.#all, process, []);
+    const server = new QuorateServer(this.#all, process, { program: this.#program });
     this.servers.push(server);
     const begunAt = performance.now();
     await server.start();
@@ -111,12 +115,25 @@ export const quorate: Contender = {
   },
   takes: (work) => work !== 'list' && work !== 'notify',
   connect: async () => connectQuorate,
-  cluster: async (servers) => {
-    const all = new Servers();
-    for (let number = 1; number <= servers; number++) await all.place(`server${number}`);
-    return new QuorateCluster(all);
-  },
+  cluster: (servers) => clusterOf(servers, thisBuild),
 };
+
+/** Another build of Quorate, with its own library. @param build the root of its clone */
+export function quorateAt(build: URL): Contender {
+  return {
+    ...quorate,
+    name: 'other build',
+    about: () => `other build: Quorate in ${fileURLToPath(build)}, its defaults`,
+    connect: async () => (options) => connectQuorate(options, build),
+    cluster: (servers) => clusterOf(servers, build),
+  };
+}
+
+async function clusterOf(servers: number, build: URL): Promise<Cluster> {
+  const all = new Servers();
+  for (let number = 1; number <= servers; number++) await all.place(`server${number}`);
+  return new QuorateCluster(all, build);
+}
 
 /** Quorate with the client of another system, for the loads that this system takes. */
 export function quorateAs({ system, name, connect, takes }: Contender): Contender {

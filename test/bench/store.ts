@@ -1,0 +1,101 @@
+/**
+ * `make bench-store`: the goals for the state on disk. Each benchmark runs alone within an hour, and
+ * deletes its data. Exit code 0 when everything was measured, whatever the figures; 1 otherwise.
+ *
+ * Settings, from the environment: ONLY=size,join,memory,restart,puts,deletion,disk; PERCENT of the
+ * real sizes and times (100); BASE=the root of another built clone; SYSTEMS=quorate,etcd; ROUNDS (3)
+ * of the benchmarks that compare.
+ */
+
+import { existsSync, statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { pathToFileURL } from 'node:url';
+import { table } from '../../src/cli/text/table.js';
+import { play, type Scene } from '../demo/scene.js';
+import { chosenOf, installedOf, inTurn, introduce } from './contenders.js';
+import type { Contender } from './peers/cluster.js';
+import { etcd } from './peers/etcd-cluster.js';
+import { medianOf } from './points.js';
+import { quorate, quorateAt } from './quorate-cluster.js';
+import { Settings } from './settings.js';
+import { compared } from './store-compared.js';
+import { large } from './store-large.js';
+import type { Benchmark, Figure } from './store-load.js';
+
+const benchmarks: Readonly<Record<string, Benchmark>> = { ...large, ...compared };
+
+const settings = new Settings(process.env);
+const names = settings.some('ONLY', Object.keys(benchmarks));
+const scale = settings.number('PERCENT', 100) / 100;
+const rounds = settings.whole('ROUNDS', 3);
+const basePath = settings.text('BASE');
+if (basePath !== '' && !existsSync(`${basePath}/dist/index.js`)) {
+  settings.refuse(`BASE must be a clone in which make build has run: ${basePath} is none`);
+}
+const base = basePath === '' ? null : quorateAt(pathToFileURL(`${basePath}/`));
+const chosen = chosenOf([quorate, ...(base === null ? [] : [base]), etcd], settings);
+settings.endIfFaulty('bench-store');
+
+await play(names.length * 3_600_000, async (scene) => {
+  scene.reporter.title(`The state on disk, at ${scale * 100} % of the real sizes`);
+  introduce(chosen, scene.reporter);
+  for (const name of names) await run(scene, benchmarks[name] as Benchmark);
+});
+
+async function run(scene: Scene, benchmark: Benchmark): Promise<void> {
+  scene.reporter.step(benchmark.title);
+  checkSpace(benchmark.diskBytes * scale);
+  const contenders =
+    benchmark.work === null
+      ? [quorate]
+      : installedOf(chosen).filter(({ takes }) => takes(benchmark.work ?? 'put'));
+  const found = new Map<Contender, (readonly Figure[])[]>(contenders.map((one) => [one, []]));
+  for (let round = 0; round < (benchmark.work === null ? 1 : rounds); round++) {
+    for (const contender of inTurn(contenders, round)) {
+      const figures = await benchmark.measure({ scene, contender, scale });
+      const shown = figures.map(({ value, unit }) => `${format(value)} ${unit}`);
+      scene.reporter.say(`${contender.name}: ${shown.join(', ')}`);
+      found.get(contender)?.push(figures);
+    }
+  }
+  const head = ['median (range)', ...contenders.map(({ name }) => name), 'goal'];
+  scene.reporter.show(`\n${await table(head, rowsOf(found))}`);
+}
+
+/** @throws Error if the disk lacks the space. Every cluster needs some for its empty logs. */
+function checkSpace(dataBytes: number): void {
+  const { bavail, bsize } = statfsSync(tmpdir());
+  const [free, needed] = [(bavail * bsize) / 1e9, Math.ceil(dataBytes / 1e9) + 2];
+  if (free >= needed) return;
+  const todo = 'set TMPDIR to a larger disk, or lower PERCENT';
+  throw new Error(`this needs ${needed} GB in ${tmpdir()}, which has ${free.toFixed(0)}: ${todo}`);
+}
+
+function rowsOf(found: ReadonlyMap<Contender, readonly (readonly Figure[])[]>): string[][] {
+  const valuesOf = (contender: Contender, at: number): number[] =>
+    (found.get(contender) ?? []).map((figures) => figures[at]?.value ?? Number.NaN);
+  const [[first = []] = []] = found.values();
+  return first.map(({ what, unit, most, shareOfBase }, at) => {
+    const cells = [...found.keys()].map((contender) => {
+      const values = valuesOf(contender, at);
+      const range = ` (${format(Math.min(...values))} to ${format(Math.max(...values))})`;
+      return `${format(medianOf(values))} ${unit}${values.length > 1 ? range : ''}`;
+    });
+    const own = valuesOf(quorate, at);
+    let goal = most === undefined ? '' : `at most ${most}: ${verdict(medianOf(own) <= most)}`;
+    if (shareOfBase !== undefined && base !== null) {
+      const bases = valuesOf(base, 0);
+      const share = medianOf(own.map((value, round) => value / (bases[round] ?? Number.NaN)));
+      goal = `${share.toFixed(2)}, at least ${shareOfBase}: ${verdict(share >= shareOfBase)}`;
+    }
+    return [what, ...cells, goal];
+  });
+}
+
+function verdict(isReached: boolean): string {
+  return isReached ? 'reached' : 'MISSED';
+}
+
+function format(value: number): string {
+  return value.toLocaleString('en-US', { maximumFractionDigits: value < 10 ? 2 : 0 });
+}
