@@ -18,7 +18,7 @@ import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
 import { apisOf, hostNamesOf, usesTls } from './http-settings.js';
-import { memoryBudget } from './memory-budget.js';
+import { memoryBudget, memoryUsages } from './memory-budget.js';
 import type { Security } from './security.js';
 import { adminServerOf, createZooKeeperFront } from './zookeeper-settings.js';
 
@@ -60,7 +60,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const native = new NativeFront({ recordBytesMax }, { ...shared, isRoot, consoleLink });
   const http = new HttpFront({
     ...shared,
-    usages,
+    usages: () => [...usages(), ...memoryUsages(config.memoryBytesMax)],
     healthPage: (path, query) => {
       const { pages } = grpc.apis.find((api) => api.pages?.[path]) ?? {};
       return pages?.[path]?.(query, { isOnThisHost: false, usesTls: false }, undefined);

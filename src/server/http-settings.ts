@@ -23,13 +23,15 @@ export function hashText(text: string): Uint8Array {
 
 /** The APIs that a server offers by gRPC and JSON. */
 export function apisOf(config: ServerConfig, backend: Backend): readonly Api[] {
+  const memory = memoryBudget(config.memoryBytesMax);
   const etcd = etcdApi(backend, {
     hash: hashText,
     random: () => randomInt(2 ** 47),
     progressMillis: config.watchProgressNotifyInterval,
     txnOpsMax: config.maxTxnOps,
     requestBytesMax: config.maxRequestBytes,
-    watchMemoryMax: memoryBudget(config.memoryBytesMax).clientBuffers,
+    watchMemoryMax: memory.clientBuffers,
+    responseBytesMax: memory.response,
     storage: etcdStorage,
   });
   return [etcd, quorateApi(backend, config.recordBytesMax)];

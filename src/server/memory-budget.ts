@@ -6,9 +6,11 @@
  * test/process/small-memory.test.ts checks them. Source: docs/adr/0122.
  */
 
+import { existsSync, readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { mebibyte } from '../base/units.js';
+import type { Usage } from '../base/usage.js';
 
 /** The least memory with which a server is tested to survive the largest requests, bytes. */
 export const memoryBytesAdvised = 512 * mebibyte;
@@ -40,6 +42,8 @@ export interface MemoryBudget {
   readonly peerQueue: number;
   /** Each of these: open requests of gRPC, bodies of JSON, etcd's watches. */
   readonly clientBuffers: number;
+  /** One response of etcd's API, which has its length at its beginning. */
+  readonly response: number;
   /** The buffers and watches of ZooKeeper's clients. */
   readonly zooKeeper: number;
 }
@@ -68,6 +72,18 @@ export function memoryBudget(wanted: number | null, memory = availableMemory()):
     logTail: buffer(1 / 64, 16),
     peerQueue: buffer(1 / 32, 64),
     clientBuffers: Math.min(onHeap(1 / 8), 256 * mebibyte),
+    response: buffer(1 / 4, 256),
     zooKeeper: onHeap(1 / 8),
   };
+}
+
+/** The anonymous memory of this process. Empty on systems other than Linux, which only report it
+ * together with the pages of the store. @param wanted see `memoryBudget` */
+export function memoryUsages(wanted: number | null): readonly Usage[] {
+  const path = '/proc/self/status';
+  const status = existsSync(path) ? readFileSync(path, 'latin1') : '';
+  const kibibytes = /^RssAnon:\s+(\d+)/m.exec(status)?.[1];
+  if (kibibytes === undefined) return [];
+  const [used, limit] = [Number(kibibytes) * 1024, memoryBudget(wanted).total];
+  return [{ name: 'memory', unit: 'bytes', used, limit, overflows: null }];
 }

@@ -67,7 +67,7 @@ tests:
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: critical }
             exp_annotations:
-              summary: "bad has a full disk, damaged data or too little memory."
+              summary: "bad has a full disk, damaged data, or data near its limit."
               hint: 'Run "quorate status" at this server. It says what to do.'
 
   - interval: 1m
@@ -83,7 +83,7 @@ tests:
           - exp_labels: { job: bad, instance: bad, of: state, severity: warning }
             exp_annotations:
               summary: "The data on bad uses more than 70 % of its limit."
-              hint: "Delete keys or trim streams, or raise state-bytes-max on all servers."
+              hint: "Delete data, or raise state-bytes-max (state) or memory-bytes-max (state-heap) on all servers."
 
   - interval: 1m
     input_series:

@@ -17,11 +17,11 @@ import { WatchStage } from '../replica/watch-stage.js';
 const nothing = (): void => undefined;
 
 /** A server with real watches and a real store. */
-function server(watchMemoryMax: number) {
+function server(watchMemoryMax: number, responseBytesMax?: number) {
   const stage = new WatchStage();
   const context = {
     clock: stage.clock,
-    options: { watchMemoryMax },
+    options: { watchMemoryMax, responseBytesMax },
     local: { isCurrent: true, hasCaughtUp: true },
     header: (revision: number) => ({ revision }),
     replica: {
@@ -64,7 +64,7 @@ function open(method: StreamMethod) {
   };
   const cancel = (watch_id: number) => receiver.message({ cancel_request: { watch_id } } as never);
   const eventCounts = () => sent.flatMap(({ events }) => events?.length ?? []);
-  return { watch, cancel, eventCounts, failures, leave: () => receiver.cancelled() };
+  return { watch, cancel, eventCounts, sent, failures, leave: () => receiver.cancelled() };
 }
 
 /** Writes a revision of 3 MB, which takes three parts. */
@@ -107,6 +107,21 @@ test('of too many calls that collect a large revision, at least one gets it', ()
   again.watch();
   stage.clock.settle();
   assert.equal(again.eventCounts(), [30]);
+});
+
+test('a revision that is too large for one response comes in fragments, and the next does not', () => {
+  const { stage, open } = server(5_000_000, 4_000_000);
+  const call = open();
+  call.watch();
+  writeLarge(stage);
+  stage.apply(txn([], [put('k', 'next')]));
+  stage.clock.settle();
+  const [first = 0, second = 0, next] = call.eventCounts();
+  assert.equal([first + second, next], [30, 1]);
+  assert.equal(
+    call.sent.slice(1).map(({ fragment }) => fragment),
+    [true, false, false],
+  );
 });
 
 test.run();

@@ -53,6 +53,15 @@ export const spaceMutants: readonly Mutant[] = [
     why: 'old versions of keys fill a small disk',
   },
   {
+    name: 'watch-collects-any-revision',
+    traps: [],
+    file: 'src/front/etcd/watch-service.ts',
+    from: 'watch.request.fragment || isTooLarge',
+    to: 'watch.request.fragment',
+    killer: { file: 'etcd/watch-limits.test.ts', test: 'a revision that is too large' },
+    why: 'the deletion of a watched prefix fills the memory, and again when the watch resumes',
+  },
+  {
     name: 'one-branch-weighed-alone',
     traps: [],
     file: 'src/machine/commands/key-commands.ts',

@@ -124,6 +124,7 @@ spec:
                 command: [node, /etc/quorate/leave.mjs]
           resources:
             requests: { cpu: 500m, memory: 512Mi }
+            # The server derives its buffers from this. What it leaves is a cache for the store.
             limits: { memory: 2Gi }
           securityContext:
             allowPrivilegeEscalation: false
@@ -144,4 +145,5 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
+          # The data may take a third of it.
           requests: { storage: 10Gi }

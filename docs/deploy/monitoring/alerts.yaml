@@ -39,7 +39,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} has a full disk, damaged data or too little memory.'
+          summary: '{{ $labels.instance }} has a full disk, damaged data, or data near its limit.'
           hint: 'Run "quorate status" at this server. It says what to do.'
 
       - alert: QuorateDataNearLimit
@@ -48,7 +48,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The data on {{ $labels.instance }} uses more than 70 % of its limit.'
-          hint: 'Delete keys or trim streams, or raise state-bytes-max on all servers.'
+          hint: 'Delete data, or raise state-bytes-max (state) or memory-bytes-max (state-heap) on all servers.'
 
       - alert: QuorateSlowDisk
         expr: histogram_quantile(0.99, rate(quorate_log_sync_duration_seconds_bucket[5m])) > 0.25

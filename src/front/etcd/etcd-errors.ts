@@ -31,7 +31,7 @@ export const etcdErrors = {
   ),
   tooManyBytes: etcd(
     resourceExhausted,
-    'quorate: one response has at most 256 MiB: use a limit, and read the rest after it',
+    'quorate: the response is too large for this server: use a limit, and read the rest after it',
   ),
   tooManyEvents: etcd(
     unavailable,

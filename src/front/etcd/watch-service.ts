@@ -16,7 +16,7 @@ import { type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
 import { denialOf, passOf } from '../grpc/guarded-calls.js';
-import type { EtcdContext } from './etcd-context.js';
+import { type EtcdContext, responseLimits } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import {
   type Event,
@@ -64,6 +64,8 @@ interface Watch {
   readonly filtersAll: boolean;
   /** Changes of a revision that is not complete yet. */
   changes: Change[];
+  /** That revision is too large for one response, and is sent in fragments. */
+  isSplit: boolean;
   /** It got no event since the last periodic progress report. */
   isQuiet: boolean;
 }
@@ -163,8 +165,11 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const isFirst = revision === watch.compactedAt;
     const known = watch.changes.length;
     addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
-    const { fragment } = watch.request;
-    if (more && !fragment) return this.#collect(id, watch.changes.slice(known));
+    // Go's client joins fragments even if it has not asked for them.
+    const isTooLarge =
+      (this.#collecting?.bytes ?? 0) > responseLimits(this.#context.options).atOnce;
+    watch.isSplit = more && (watch.isSplit || watch.request.fragment || isTooLarge);
+    if (more && !watch.isSplit) return this.#collect(id, watch.changes.slice(known));
     this.#collected(id);
     const events = watch.changes;
     // The previous value of the last change may come with the next part.
@@ -280,6 +285,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       compactedAt,
       filtersAll: noPuts && noDeletes,
       changes: [],
+      isSplit: false,
       isQuiet: true,
     });
     this.#responses.send({ header, watch_id: id, created: true });

@@ -114,6 +114,7 @@ export class GrpcFront implements Front {
       apis: () => this.apis,
       methodAt,
       bodyBytesMax: 2 * messageBytesMax,
+      partsBytesMax: 2 * this.#memory.limit,
       bodies: { bytesLeft: this.#memory.limit },
       hostNames: deps.hostNames,
       hostWhitelist: deps.hostWhitelist ?? [],

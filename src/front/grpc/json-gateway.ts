@@ -16,9 +16,6 @@ import { fromJson, type Json, type JsonStyle, jsonValues, toJson } from './json-
 /** A body up to this size is read even if others have used up the memory, bytes. */
 const smallBodyBytes = 16 * 1024;
 
-/** Most bytes of an answer that is put together from parts. */
-const partsBytesMax = 512 * 1024 * 1024;
-
 const jsonType = { 'content-type': 'application/json' };
 
 const tooLarge: GrpcError = {
@@ -48,6 +45,8 @@ export interface JsonGatewayDeps extends HostRules {
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest body of a request, bytes. */
   readonly bodyBytesMax: number;
+  /** Most bytes of an answer that is put together from parts. */
+  readonly partsBytesMax: number;
   /** The memory that is left for all bodies that are not complete yet. */
   readonly bodies: { bytesLeft: number };
 }
@@ -97,7 +96,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   request.socket.setTimeout(0);
   const bytesAs = query.has('text') ? 'utf8' : 'base64';
   const style = { bytesAs, isStrict: api.isStrict } as const;
-  const call = new JsonCall(exchange, method, style);
+  const call = new JsonCall(exchange, method, style, deps.partsBytesMax);
   try {
     const requests = jsonValues(body || '{}').map((json) => fromJson(method.request, json, style));
     serve(method, requests as never[], call);
@@ -176,13 +175,20 @@ class JsonCall implements Call<never> {
   /** The beginning of the coming reply: one open list, in parts. */
   readonly #parts: Buffer[] = [];
   #partsBytes = 0;
+  readonly #partsBytesMax: number;
   /** See `deliver`. The next one is the last. */
   #steps: (() => void)[] = [];
   #isPaused = false;
   /** Counts the end of the call; null: that is done. */
   #counted: ((code: number) => void) | null;
 
-  constructor({ request, response, client }: Exchange, method: Method, style: JsonStyle) {
+  constructor(
+    { request, response, client }: Exchange,
+    method: Method,
+    style: JsonStyle,
+    partsBytesMax: number,
+  ) {
+    this.#partsBytesMax = partsBytesMax;
     this.client = client;
     this.token = request.headers.authorization;
     this.#response = response;
@@ -253,7 +259,7 @@ class JsonCall implements Call<never> {
     );
     this.#parts.push(next);
     this.#partsBytes += next.length;
-    if (this.#partsBytes > partsBytesMax) this.fail(tooLarge);
+    if (this.#partsBytes > this.#partsBytesMax) this.fail(tooLarge);
   }
 
   reply(message: never): void {

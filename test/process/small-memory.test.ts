@@ -1,0 +1,358 @@
+/**
+ * Three real servers with 512 MiB each, and more data than that. No request, however large, makes
+ * one of them exit or exceed its memory. The tests share the cluster, and build on each other.
+ */
+
+// runs alone: three servers write gigabytes
+// time limit: 3000 s
+
+import { readFileSync } from 'node:fs';
+import * as http2 from 'node:http2';
+import * as assert from 'uvu/assert';
+import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
+import { mebibyte } from '../../src/base/units.js';
+import type { Client } from '../../src/client/client.js';
+import { questions } from '../../src/front/console/console-front.js';
+import * as etcd from '../../src/front/etcd/etcd-messages.js';
+import * as quorate from '../../src/front/quorate/messages.js';
+import {
+  type Fields,
+  type MessageType,
+  ProtobufWriter,
+  type Writable,
+} from '../../src/grpc/protobuf.js';
+import { anonymousMiB, Peak } from '../bench/process-cost.js';
+import { EtcdClient } from '../etcd/etcd-client.js';
+import { text } from '../machine/fixtures.js';
+import { linux, testWith } from '../requirements.js';
+import { sample } from '../soak.js';
+import { ZkClient } from '../zookeeper/zk-client.js';
+import type { Request } from '../zookeeper/zk-codec.js';
+import * as every from './every-request.js';
+import { type ServerProcess, Servers } from './servers.js';
+
+const test = testWith(linux);
+
+const memoryMiB = 512;
+/** Values of 1 MiB, keys of one lease, and ephemeral nodes of one session. */
+const largeKeys = sample(560, 3000);
+const smallKeys = sample(50_000, 1_500_000);
+const ephemerals = sample(10_000, 400_000);
+const quotaMiB = sample(700, 4000);
+
+const flags = [
+  ...['--memory-bytes-max', `${memoryMiB}MiB`, '--state-bytes-max', `${quotaMiB}MiB`],
+  ...['--catch-up-bytes', '0', '--stabilisation', '300', '--console', 'write'],
+  // The test and three servers may share two cores. It is not about elections.
+  ...['--election-timeout-min', '3s', '--election-timeout-max', '5s'],
+];
+/** Node.js gives its heap half of a container. */
+const environment = { NODE_OPTIONS: `--max-old-space-size=${memoryMiB / 2}` };
+const timeoutMillis = 600_000;
+
+const value = Buffer.alloc(mebibyte, 'v');
+const prefixOf = (prefix: string) => ({ key: text(`${prefix}/`), range_end: text(`${prefix}0`) });
+const everything = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
+
+const servers = new Servers(flags);
+let peak: Peak;
+let client: Client;
+let address: string;
+let lease: number;
+
+/** What a container would count: the server, and the programs that it has started. MiB. */
+function memoryOf({ pid, isRunning }: ServerProcess): number {
+  if (!isRunning) return 0;
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').split(' ');
+  return [pid, ...children].reduce((sum: number, one) => sum + anonymousMiB(Number(one)), 0);
+}
+
+/** A test after which all servers must run, and must have kept their limit. */
+function step(name: string, body: () => Promise<void>): void {
+  test(name, async () => {
+    const begunAt = performance.now();
+    const error = await body().catch((thrown: unknown) => thrown);
+    const highest = Math.round(peak.take());
+    console.log(`${highest} MiB, ${Math.round(performance.now() - begunAt)} ms: ${name}`);
+    for (const server of servers.all) assert.ok(server.isRunning, server.tail());
+    assert.ok(highest > 0 && highest <= memoryMiB, `a server took ${highest} MiB`);
+    if (error !== undefined) throw error;
+  });
+}
+
+/** Does the work for each number below `count`, several at once. */
+async function forEach(count: number, lanes: number, work: (n: number) => Promise<unknown>) {
+  let next = 0;
+  const lane = async (): Promise<void> => {
+    while (next < count) await work(next++);
+  };
+  await Promise.all(Array.from({ length: lanes }, lane));
+}
+
+function listOf<T>(length: number, item: (n: number) => T): T[] {
+  return Array.from({ length }, (_, n) => item(n));
+}
+
+/** The error code of a call; `ok` if it succeeds. */
+function codeOf(call: Promise<unknown>): Promise<string> {
+  return call.then(
+    () => 'ok',
+    (error) => error.code,
+  );
+}
+
+/**
+ * Makes a call of gRPC, and counts the bytes of its answer without keeping them.
+ * @param onBytes gets the count so far, and returns true to end the call
+ * @returns the status is null if the caller has ended the call
+ */
+function count<Q extends Fields>(
+  path: string,
+  [type, request]: readonly [MessageType<Q>, Writable<Q>],
+  onBytes?: (bytes: number) => boolean,
+): Promise<{ readonly bytes: number; readonly status: number | null }> {
+  const session = http2.connect(`http://${address}`, { settings: { initialWindowSize: 2 ** 24 } });
+  session.on('connect', () => session.setLocalWindowSize(2 ** 24));
+  const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
+  const stream = session.request(headers);
+  const framed = Buffer.from(new ProtobufWriter().encode(type, request, 5));
+  framed.writeUInt8(0);
+  framed.writeUInt32BE(framed.length - 5, 1);
+  if (onBytes === undefined) stream.end(framed);
+  else stream.write(framed);
+  let bytes = 0;
+  return new Promise<{ bytes: number; status: number | null }>((resolve, reject) => {
+    const ended = ({ 'grpc-status': status }: http2.IncomingHttpHeaders): void => {
+      if (status !== undefined) resolve({ bytes, status: Number(status) });
+    };
+    session.on('error', reject);
+    stream.on('error', reject).on('response', ended).on('trailers', ended);
+    stream.on('data', (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (onBytes?.(bytes) === true) resolve({ bytes, status: null });
+    });
+  }).finally(() => session.destroy());
+}
+
+/** Sends JSON, or a GET without a body. It counts the bytes of the answer. */
+async function countHttp(path: string, body?: object) {
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' } };
+  const request = body && { ...init, body: JSON.stringify(body) };
+  const response = await fetch(`http://${address}${path}`, request);
+  let bytes = 0;
+  for await (const chunk of response.body ?? []) bytes += chunk.length;
+  return { status: response.status, bytes };
+}
+
+test.before(async () => {
+  for (const name of ['a', 'b', 'c']) await servers.add(name, { environment });
+  await servers.untilVoters(3);
+  peak = new Peak(() => Math.max(...servers.all.map(memoryOf)));
+  client = await servers.client({ timeoutMillis });
+  address = (await servers.leader()).address;
+});
+
+test.after(async () => {
+  peak?.[Symbol.dispose]();
+  await servers.stopAll();
+});
+
+step('a lease gets many small keys', async () => {
+  lease = (await client.grantLease({ ttlMillis: 3_600_000 })).id;
+  await forEach(smallKeys / 1000, 4, (batch) => {
+    const puts = listOf(1000, (n) => ({ put: `small/${batch}/${n}`, value: 'small', lease }));
+    return client.txn({ do: puts });
+  });
+});
+
+step('a follower with data catches up by a snapshot that is larger than its memory', async () => {
+  const follower = servers.all.find((server) => server.address !== address) as ServerProcess;
+  const before = sample(40, 1000);
+  await forEach(before, 8, (n) => client.put(`large/${n}`, value));
+  await follower.kill();
+  await forEach(largeKeys - before, 8, (n) => client.put(`large/${before + n}`, value));
+  const from = follower.lines.length;
+  await servers.start(follower, { environment });
+  await follower.says('snapshot installed', { from, millis: timeoutMillis });
+  const own = await servers.client({ only: follower, timeoutMillis });
+  assert.is((await own.range({ prefix: '' }, { countOnly: true })).count, smallKeys + largeKeys);
+});
+
+step('large values are written again and again', async () => {
+  await forEach(sample(200, 6000), 16, (n) => client.put(`large/${n % largeKeys}`, value));
+});
+
+step('the library sends its largest writes', async () => {
+  const key = Buffer.alloc(keyBytesMax, 'k');
+  await client.put(key, value);
+  const { prevKv } = await client.put(key, value, { prevKv: true, idempotencyKey: 'once' });
+  assert.is(prevKv?.value.length, value.length);
+  await client.txn({ do: listOf(txnOpsMax, (n) => ({ put: `txn/${n}`, value: 'v'.repeat(200) })) });
+  assert.is(await codeOf(client.delete({ prefix: 'large/' }, { prevKv: true })), 'TOO_LARGE');
+  // The cluster keeps the last reply of each session.
+  await forEach(24, 4, async (n) => {
+    const own = await servers.client({ timeoutMillis });
+    const ranges = listOf(3, (at) => ({ range: `large/${at}` }));
+    await own.txn({ do: [{ put: `txn/${n}`, value: '' }, ...ranges] });
+  });
+  const records = listOf(batchRecordsMax, () => value.subarray(0, 400));
+  await forEach(sample(3, 150), 2, () => client.appendBatch(records, { stream: 's', key: 'k' }));
+  const read = await client.read({ stream: 's', from: 1, limit: batchRecordsMax });
+  assert.ok(read.records.length > 1000);
+  for await (const { seq } of client.follow({ stream: 's', from: 1 })) {
+    if (seq === sample(3, 150) * batchRecordsMax) break;
+  }
+});
+
+step('the library lists everything', async () => {
+  let bytes = 0;
+  for await (const pair of client.rangeAll({ prefix: '' })) bytes += pair.value.length;
+  assert.ok(bytes > largeKeys * mebibyte);
+  for (const sortBy of ['value', 'mod'] as const) {
+    const sorted = await client.range({ prefix: '' }, { sortBy, descending: true, limit: 2 });
+    assert.ok(sorted.keys.length > 0 && sorted.more);
+  }
+  assert.ok((await client.leaseStatus(lease, { withKeys: true })).keys.length > 1000);
+});
+
+step("etcd's clients list everything, also during compactions", async () => {
+  const range = (request: Writable<typeof etcd.RangeRequest.fields>, onBytes?: () => boolean) =>
+    count('/etcdserverpb.KV/Range', [etcd.RangeRequest, request], onBytes);
+  const all = await range(everything);
+  assert.ok(all.status === 8 || all.bytes > largeKeys * mebibyte, JSON.stringify(all));
+  const sorted = await range({ ...everything, sort_order: 2, sort_target: 4 });
+  assert.ok(sorted.status === 8 || sorted.bytes > largeKeys * mebibyte, JSON.stringify(sorted));
+  const txn = { success: listOf(128, () => ({ request_range: everything })) };
+  assert.is((await count('/etcdserverpb.KV/Txn', [etcd.TxnRequest, txn])).status, 8);
+  const json = { key: 'AA==', range_end: 'AA==' };
+  assert.is((await countHttp('/v3/kv/range', json)).status, 429);
+  assert.is((await countHttp('/v3/kv/range', { ...json, limit: 20 })).status, 200);
+  const keys = { ID: lease, keys: true };
+  const path = '/etcdserverpb.Lease/LeaseTimeToLive';
+  assert.ok((await count(path, [etcd.LeaseTimeToLiveRequest, keys])).bytes > smallKeys * 10);
+  let isListed = false;
+  const list = range({ ...prefixOf('large'), limit: 50 }).finally(() => {
+    isListed = true;
+  });
+  while (!isListed) await client.compact((await client.put('compacted', '')).revision);
+  assert.is((await list).status, 0);
+});
+
+step("etcd's clients get hashes and a snapshot", async () => {
+  for (const name of ['Hash', 'HashKV', 'Snapshot']) {
+    const { status, bytes } = await count(`/etcdserverpb.Maintenance/${name}`, [etcd.Empty, {}]);
+    assert.equal([status, bytes > largeKeys * mebibyte], [0, name === 'Snapshot']);
+  }
+});
+
+step('the console answers each question, writes, and takes a backup', async () => {
+  const args = { space: 'keys', prefix: 'large/', from: '', key: 'large/0', keys: [], text: 'x' };
+  const { modRevision: revision = 0 } = (await client.get('large/0')) ?? {};
+  const more = { revision, limit: 100, minutes: 60, stream: 's', seq: 1, time: 0 };
+  for (const name of questions.keys()) {
+    const { status } = await countHttp(`/console/ask/${name}`, { ...args, ...more });
+    assert.is(status, 200, name);
+  }
+  const changes = listOf(3, (n) => ({ key: `console/${n}`, value: `${value}`, expected: null }));
+  assert.is((await countHttp('/console/do/write', { space: 'keys', changes })).status, 200);
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
+  const file = await (await fetch(`http://${address}/console/do/backup`, init)).json();
+  assert.type(file, 'string', JSON.stringify(file));
+  assert.ok((await countHttp(String(file))).bytes > largeKeys * mebibyte);
+});
+
+step("ZooKeeper's largest requests are served, and a large session ends", async () => {
+  const session = await ZkClient.connect(address, { timeoutMillis: 40_000 });
+  const call = async (request: Request) => {
+    const answer = await session.call(request);
+    assert.is(answer.error, 0, request.op);
+    return answer;
+  };
+  const data = 'z'.repeat(1_048_000);
+  for (const path of ['/many', '/large']) await call({ op: 'create', path });
+  const large = sample(8, 600);
+  await forEach(large, 4, (n) => call({ op: 'create', path: `/large/${n}`, data, flags: 1 }));
+  await forEach(ephemerals / 10_000, 1, (batch) => {
+    const create = (n: number): Request => ({
+      op: 'create',
+      path: `/many/${batch}-${n}`,
+      flags: 1,
+    });
+    return call({ op: 'multi', ops: listOf(10_000, create) });
+  });
+  assert.is((await call({ op: 'getChildren2', path: '/many' })).names?.length, ephemerals);
+  assert.is((await call({ op: 'getEphemerals', path: '/' })).names?.length, ephemerals + large);
+  await call({ op: 'multiRead', ops: listOf(10_000, () => ({ op: 'getData', path: '/large/0' })) });
+  const watcher = await ZkClient.connect(address, { timeoutMillis: 40_000 });
+  await watcher.call({ op: 'setWatches', existWatches: listOf(60_000, (n) => `/none/${n}`) });
+  await watcher.call({ op: 'addWatch', path: '/many', type: 1 });
+  const seen = new Promise<void>((resolve, reject) => {
+    let events = 0;
+    watcher.onEvent = () => void (++events === ephemerals && resolve());
+    watcher.onClose = () => reject(new Error(`the watcher got ${events} events`));
+  });
+  await Promise.all([call({ op: 'closeSession' }), seen]);
+  assert.is((await watcher.call({ op: 'getAllChildrenNumber', path: '/many' })).count, 0);
+  watcher.close();
+});
+
+step('a large lease ends while clients watch its keys', async () => {
+  const { revision } = await client.put('before', '');
+  await using own = client.watch({ prefix: 'small/', previous: true, revision });
+  const other = new EtcdClient(address);
+  using _ = { [Symbol.dispose]: () => other.close() };
+  const watch = other.open('Watch/Watch', [etcd.WatchRequest, etcd.WatchResponse]);
+  watch.send({ create_request: { ...prefixOf('small'), prev_kv: true } });
+  assert.is((await watch.next())?.created, true);
+  const request = { key: text('small/'), prefix: true, from_revision: revision };
+  const isAll = (bytes: number): boolean => bytes > smallKeys * 15;
+  const plain = count('/quorate.v1.Quorate/Watch', [quorate.WatchRequest, request], isAll);
+  assert.is((await client.revokeLease(lease)).keys, smallKeys);
+  assert.is((await own.next()).value?.events.length, smallKeys);
+  assert.is((await watch.next())?.events.length, smallKeys);
+  assert.is((await plain).status, null);
+});
+
+step('every other kind of request is answered', async () => {
+  await every.sendEveryNativeRequest(address);
+  await every.sendEveryGrpcRequest(address, ['Hash', 'HashKV', 'Snapshot']);
+  await every.sendEveryZooKeeperRequest(address);
+});
+
+if (sample(false, true)) {
+  step(
+    'a burst of keys that expire fills the memory for leases, and they are deleted',
+    async () => {
+      let code = 'ok';
+      await forEach(200, 8, async (batch) => {
+        const put = (n: number) => ({ put: `ttl/${batch}/${n}`, value: '', ttlMillis: 3_600_000 });
+        if (code === 'ok') code = await codeOf(client.txn({ do: listOf(5000, put) }));
+      });
+      assert.is(await codeOf(client.txn({ do: [{ put: 'ttl/', value: '' }] })), 'STATE_FULL');
+      await client.delete({ prefix: 'ttl/' });
+    },
+  );
+}
+
+step('the store is filled, everything is deleted while watched, and all restart', async () => {
+  let code = 'ok';
+  for (let n = 0; code === 'ok'; n++) code = await codeOf(client.put(`more/${n}`, value));
+  assert.is(code, 'STATE_FULL');
+  const { revision } = await client.range('any');
+  const create_request = { ...everything, prev_kv: true, start_revision: revision + 1 };
+  const isAll = (bytes: number): boolean => bytes > largeKeys * mebibyte;
+  const watched = count(
+    '/etcdserverpb.Watch/Watch',
+    [etcd.WatchRequest, { create_request }],
+    isAll,
+  );
+  assert.ok((await client.delete({ prefix: '' })).count > largeKeys);
+  console.log(await watched);
+  for (const server of servers.all) await server.kill();
+  await Promise.all(servers.all.map((server) => servers.start(server, { environment })));
+  assert.is((await client.range({ prefix: '' })).count, 0);
+  await servers.until('space', ({ self }) => self.role === 'leader' && self.alarm === null);
+  await client.put('again', value);
+});
+
+test.run();
