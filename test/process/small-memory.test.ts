@@ -21,6 +21,7 @@ import {
   ProtobufWriter,
   type Writable,
 } from '../../src/grpc/protobuf.js';
+import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { anonymousMiB, Peak } from '../bench/process-cost.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { text } from '../machine/fixtures.js';
@@ -173,9 +174,13 @@ step('a follower with data catches up by a snapshot that is larger than its memo
   await forEach(largeKeys - before, 8, (n) => client.put(`large/${before + n}`, value));
   const from = follower.lines.length;
   await servers.start(follower, { environment });
-  await follower.says('snapshot installed', { from, millis: timeoutMillis });
+  const { commitIndex } = await client.status();
+  const isLevel = ({ self, appliedIndex }: ClusterStatus): boolean =>
+    self.name === follower.name && appliedIndex >= commitIndex;
+  await servers.until('the follower has caught up', isLevel, timeoutMillis);
   const own = await servers.client({ only: follower, timeoutMillis });
   assert.is((await own.range({ prefix: '' }, { countOnly: true })).count, smallKeys + largeKeys);
+  await follower.says('snapshot installed', { from, millis: 1000 });
 });
 
 step('large values are written again and again', async () => {
