@@ -72,7 +72,7 @@ export function memoryBudget(wanted: number | null, memory = availableMemory()):
     logTail: buffer(1 / 64, 16),
     peerQueue: buffer(1 / 32, 64),
     clientBuffers: Math.min(onHeap(1 / 8), 256 * mebibyte),
-    response: buffer(1 / 4, 256),
+    response: buffer(1 / 8, 256),
     zooKeeper: onHeap(1 / 8),
   };
 }

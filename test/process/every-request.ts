@@ -22,7 +22,7 @@ const grpcBytes = 1_570_000;
 const zooKeeperBytes = 1_048_000;
 
 /** These answer only when their name has data, and no name of that length has any. */
-const waiting = ['Observe', 'Follow', 'awaitGroup'];
+const waiting = ['Observe', 'Follow', 'awaitGroup', 'watch'];
 
 /** The request itself, and one for each of its fields that can be enlarged. */
 function variantsOf(request: object, bytes: number, texts: boolean): readonly object[] {

@@ -30,7 +30,7 @@ import { sample } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
 import * as every from './every-request.js';
-import { type ServerProcess, Servers } from './servers.js';
+import { type ServerProcess, Servers, within } from './servers.js';
 
 const test = testWith(linux);
 
@@ -72,7 +72,7 @@ function memoryOf({ pid, isRunning }: ServerProcess): number {
 function step(name: string, body: () => Promise<void>): void {
   test(name, async () => {
     const begunAt = performance.now();
-    const error = await body().catch((thrown: unknown) => thrown);
+    const error = await within(timeoutMillis, name, body()).catch((thrown: unknown) => thrown);
     const highest = Math.round(peak.take());
     console.log(`${highest} MiB, ${Math.round(performance.now() - begunAt)} ms: ${name}`);
     for (const server of servers.all) assert.ok(server.isRunning, server.tail());
@@ -119,8 +119,7 @@ function count<Q extends Fields>(
   const framed = Buffer.from(new ProtobufWriter().encode(type, request, 5));
   framed.writeUInt8(0);
   framed.writeUInt32BE(framed.length - 5, 1);
-  if (onBytes === undefined) stream.end(framed);
-  else stream.write(framed);
+  stream.end(framed);
   let bytes = 0;
   return new Promise<{ bytes: number; status: number | null }>((resolve, reject) => {
     const ended = ({ 'grpc-status': status }: http2.IncomingHttpHeaders): void => {
@@ -143,6 +142,20 @@ async function countHttp(path: string, body?: object) {
   let bytes = 0;
   for await (const chunk of response.body ?? []) bytes += chunk.length;
   return { status: response.status, bytes };
+}
+
+/** Watches with previous values, and without asking for fragments. */
+async function etcdWatch(range: { readonly key: Uint8Array; readonly range_end: Uint8Array }) {
+  const other = new EtcdClient(address);
+  const call = other.open('Watch/Watch', [etcd.WatchRequest, etcd.WatchResponse]);
+  call.send({ create_request: { ...range, prev_kv: true } });
+  assert.is((await call.next())?.created, true);
+  /** Counts the events of the next revision. */
+  const revision = async (): Promise<number> => {
+    const { events = [], fragment = false } = (await call.next()) ?? {};
+    return events.length + (fragment ? await revision() : 0);
+  };
+  return { revision, [Symbol.dispose]: () => other.close() };
 }
 
 test.before(async () => {
@@ -190,7 +203,8 @@ step('large values are written again and again', async () => {
 step('the library sends its largest writes', async () => {
   const key = Buffer.alloc(keyBytesMax, 'k');
   await client.put(key, value);
-  const { prevKv } = await client.put(key, value, { prevKv: true, idempotencyKey: 'once' });
+  const { prevKv } = await client.put(key, value, { prevKv: true });
+  await client.put('large/0', value, { prevKv: true, idempotencyKey: 'once' });
   assert.is(prevKv?.value.length, value.length);
   await client.txn({ do: listOf(txnOpsMax, (n) => ({ put: `txn/${n}`, value: 'v'.repeat(200) })) });
   assert.is(await codeOf(client.delete({ prefix: 'large/' }, { prevKv: true })), 'TOO_LARGE');
@@ -221,8 +235,8 @@ step('the library lists everything', async () => {
 });
 
 step("etcd's clients list everything, also during compactions", async () => {
-  const range = (request: Writable<typeof etcd.RangeRequest.fields>, onBytes?: () => boolean) =>
-    count('/etcdserverpb.KV/Range', [etcd.RangeRequest, request], onBytes);
+  const range = (request: Writable<typeof etcd.RangeRequest.fields>) =>
+    count('/etcdserverpb.KV/Range', [etcd.RangeRequest, request]);
   const all = await range(everything);
   assert.ok(all.status === 8 || all.bytes > largeKeys * mebibyte, JSON.stringify(all));
   const sorted = await range({ ...everything, sort_order: 2, sort_target: 4 });
@@ -304,17 +318,13 @@ step("ZooKeeper's largest requests are served, and a large session ends", async 
 step('a large lease ends while clients watch its keys', async () => {
   const { revision } = await client.put('before', '');
   await using own = client.watch({ prefix: 'small/', previous: true, revision });
-  const other = new EtcdClient(address);
-  using _ = { [Symbol.dispose]: () => other.close() };
-  const watch = other.open('Watch/Watch', [etcd.WatchRequest, etcd.WatchResponse]);
-  watch.send({ create_request: { ...prefixOf('small'), prev_kv: true } });
-  assert.is((await watch.next())?.created, true);
+  using watch = await etcdWatch(prefixOf('small'));
   const request = { key: text('small/'), prefix: true, from_revision: revision };
   const isAll = (bytes: number): boolean => bytes > smallKeys * 15;
   const plain = count('/quorate.v1.Quorate/Watch', [quorate.WatchRequest, request], isAll);
   assert.is((await client.revokeLease(lease)).keys, smallKeys);
   assert.is((await own.next()).value?.events.length, smallKeys);
-  assert.is((await watch.next())?.events.length, smallKeys);
+  assert.is(await watch.revision(), smallKeys);
   assert.is((await plain).status, null);
 });
 
@@ -343,16 +353,9 @@ step('the store is filled, everything is deleted while watched, and all restart'
   let code = 'ok';
   for (let n = 0; code === 'ok'; n++) code = await codeOf(client.put(`more/${n}`, value));
   assert.is(code, 'STATE_FULL');
-  const { revision } = await client.range('any');
-  const create_request = { ...everything, prev_kv: true, start_revision: revision + 1 };
-  const isAll = (bytes: number): boolean => bytes > largeKeys * mebibyte;
-  const watched = count(
-    '/etcdserverpb.Watch/Watch',
-    [etcd.WatchRequest, { create_request }],
-    isAll,
-  );
+  using watch = await etcdWatch({ key: text('large/1'), range_end: text('large/2') });
   assert.ok((await client.delete({ prefix: '' })).count > largeKeys);
-  console.log(await watched);
+  assert.ok((await watch.revision()) > 10);
   for (const server of servers.all) await server.kill();
   await Promise.all(servers.all.map((server) => servers.start(server, { environment })));
   assert.is((await client.range({ prefix: '' })).count, 0);

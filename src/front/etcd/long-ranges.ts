@@ -11,13 +11,10 @@ import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
 import type { RangeOp, RangeResult } from '../../machine/commands/key-commands.js';
-import type { EtcdContext } from './etcd-context.js';
+import { type EtcdContext, responseLimits } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import type { RangeResponse } from './etcd-messages.js';
 import { keyValue } from './key-requests.js';
-
-/** Most bytes of keys and values in one response. */
-const responseBytesMax = 256 * 1024 * 1024;
 
 /** The bytes that a key takes in a response besides its name and value, roughly. */
 const keyBytes = 32;
@@ -57,7 +54,7 @@ export class LongRanges {
     this.#context.replica.readKeys(range.rest, 'stale', (outcome) => {
       if (outcome.ok) {
         assert(outcome.value.result.kind === 'range', 'a range has a result of its kind');
-        add(range, outcome.value.result);
+        add(range, outcome.value.result, responseLimits(this.#context.options).inPages);
       } else range.call.fail(etcdError(outcome.error));
       next(range.call.isOver);
     });
@@ -65,7 +62,7 @@ export class LongRanges {
 }
 
 /** Adds a page to the response, and sends it after the last one. */
-function add(range: LongRange, { keys, more }: RangeResult): void {
+function add(range: LongRange, { keys, more }: RangeResult, responseBytesMax: number): void {
   const { call, summary } = range;
   for (const { key, value } of keys) range.bytes += key.length + value.length + keyBytes;
   if (range.bytes > responseBytesMax) return call.fail(etcdErrors.tooManyBytes);

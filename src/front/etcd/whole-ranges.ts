@@ -8,12 +8,11 @@
 
 import { assert } from '../../base/assert.js';
 import type { KeyOp, KeyResult, RangeOp } from '../../machine/commands/key-commands.js';
-import type { Backend } from '../grpc/api.js';
+import { type EtcdContext, responseLimits } from './etcd-context.js';
 
-/** Most keys, and most bytes, that are read again for one response. It is encoded in one turn of
+/** Most keys that are read again for one response. It is encoded in one turn of
  * the event loop, which must be shorter than an election timeout. */
 const keysMax = 100_000;
-const bytesMax = 64 * 1024 * 1024;
 
 /** Whether a range has fewer keys than the client asked for, because they do not fit one read. etcd
  * never does that, so clients would not notice it. */
@@ -32,7 +31,7 @@ export function isCutShort(op: KeyOp, result: KeyResult): boolean {
  * @param revision the store's after the operation
  */
 export function withWholeRanges<Result extends KeyResult>(
-  { replica, clock }: Backend,
+  { replica, clock, options }: EtcdContext,
   { op, result, revision }: { op: KeyOp; result: Result; revision: number },
   done: (result: Result) => void,
 ): void {
@@ -55,7 +54,7 @@ export function withWholeRanges<Result extends KeyResult>(
     found.kind === 'txn'
       ? { ...found, results: found.results.map(completed) }
       : (whole.get(found) ?? found);
-  const left = { keysMax, bytesMax };
+  const left = { keysMax, bytesMax: responseLimits(options).atOnce };
   const readNext = (): void => {
     const next = cut[whole.size];
     if (next === undefined) return done(completed(result) as Result);
