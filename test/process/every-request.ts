@@ -13,6 +13,7 @@ import { nodeClock as clock } from '../../src/transport/api/node-clock.js';
 import { callGrpc, callHttp, callNative } from '../access/callers.js';
 import * as operations from '../access/operations.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
+import { text } from '../machine/fixtures.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
 import { within } from './servers.js';
@@ -27,7 +28,7 @@ const waiting = ['Observe', 'Follow', 'awaitGroup', 'watch'];
 /** The request itself, and one for each of its fields that can be enlarged. */
 function variantsOf(request: object, bytes: number, texts: boolean): readonly object[] {
   const enlarged = Object.entries(request).flatMap(([name, value]): object[] => {
-    if (value instanceof Uint8Array) return [{ ...request, [name]: Buffer.alloc(bytes, 'k') }];
+    if (value instanceof Uint8Array) return [{ ...request, [name]: text('k'.repeat(bytes)) }];
     if (typeof value !== 'string' || !texts) return [];
     return [{ ...request, [name]: value.padEnd(bytes, 'k') }];
   });
