@@ -1,10 +1,10 @@
 /**
- * `make bench-store`: the goals for the state on disk. Each benchmark runs alone within an hour, and
- * deletes its data. Exit code 0 when everything was measured, whatever the figures; 1 otherwise.
+ * `make bench-store`: the goals for the state on disk. Each benchmark runs alone within an hour,
+ * and deletes its data. Exit code 0 when everything was measured, whatever the figures; else 1.
  *
  * Settings, from the environment: ONLY=size,join,memory,restart,puts,deletion,disk; PERCENT of the
- * real sizes and times (100); BASE=the root of another built clone; SYSTEMS=quorate,etcd; ROUNDS (3)
- * of the benchmarks that compare.
+ * real sizes and times (100); BASE=the root of another built clone; SYSTEMS=quorate,etcd; ROUNDS
+ * (3) of the benchmarks that compare.
  */
 
 import { existsSync, statfsSync } from 'node:fs';

@@ -109,7 +109,7 @@ test('of too many calls that collect a large revision, at least one gets it', ()
   assert.equal(again.eventCounts(), [30]);
 });
 
-test('a revision that is too large for one response comes in fragments, and the next does not', () => {
+test('a revision that is too large for one response comes in fragments, the next not', () => {
   const { stage, open } = server(5_000_000, 4_000_000);
   const call = open();
   call.watch();

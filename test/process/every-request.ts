@@ -1,7 +1,7 @@
 /**
- * Sends every kind of request of every protocol, with each of its texts and bytes in turn as long as
- * the protocol allows. The requests are those of the table of permissions, which is complete. Most
- * are rejected, but each must be answered.
+ * Sends every kind of request of every protocol, with each of its texts and bytes in turn as long
+ * as the protocol allows. The requests are those of the table of permissions, which is complete.
+ * Most are rejected, but each must be answered.
  */
 
 import * as assert from 'uvu/assert';

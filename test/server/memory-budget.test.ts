@@ -26,7 +26,7 @@ test("the memory is the setting, or the container's limit, or half of the machin
   assert.is(total(2 * gibibyte, gibibyte), 2);
 });
 
-test('more memory gives the state more, within the heap of Node.js, but not the buffers', () => {
+test('the state gets a share of the memory and of the heap, but buffers stop growing', () => {
   const { stateHeap, garbage, uncommitted, logTail } = memoryBudget(null, memory);
   assert.equal([stateHeap, garbage, uncommitted, logTail], [2 ** 30, 2 ** 26, 2 ** 26, 2 ** 24]);
   assert.is(memoryBudget(null, { ...memory, heap: 2 ** 28 }).stateHeap, 2 ** 26);
