@@ -8,6 +8,7 @@ import { argumentMutants } from './argument-mutants.js';
 import { authMutants } from './auth-mutants.js';
 import { backupMutants } from './backup-mutants.js';
 import { bootstrapMutants } from './bootstrap-mutants.js';
+import { cleanerMutants } from './cleaner-mutants.js';
 import { cliMutants } from './cli-mutants.js';
 import { clockMutants } from './clock-mutants.js';
 import { cloneMutants } from './clone-mutants.js';
@@ -38,6 +39,7 @@ import { replicationMutants } from './replication-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
 import { storageMutants } from './storage-mutants.js';
+import { storeMutants } from './store-mutants.js';
 import { streamMutants } from './stream-mutants.js';
 import { transferMutants } from './transfer-mutants.js';
 import { watchMutants } from './watch-mutants.js';
@@ -52,6 +54,7 @@ export const mutants: readonly Mutant[] = [
   ...clockMutants,
   ...snapshotMutants,
   ...compactionMutants,
+  ...cleanerMutants,
   ...transferMutants,
   ...replicaMutants,
   ...streamMutants,
@@ -75,6 +78,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...clusterMutants,
   ...spaceMutants,
+  ...storeMutants,
   ...cliMutants,
   ...argumentMutants,
   ...processMutants,
