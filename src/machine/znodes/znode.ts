@@ -2,7 +2,7 @@
  * A znode, and its row in the store. The key of the row is the path in UTF-8, with U+0001 in place
  * of the last slash. So the children of a node are one span, all its descendants are two, and
  * parents come before their children. Long data and long ACLs have rows of their own, with the same
- * key in other tables: a new child does not rewrite them, and a list of children does not read them.
+ * key in other tables: a new child does not rewrite them, and a list of children skips them.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';

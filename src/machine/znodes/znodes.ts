@@ -4,9 +4,9 @@
  * sessions that were opened or ended. Source: docs/adr/0080.
  *
  * Invariants: only the newest connection of a session can write, and only in its own order, without
- * gaps. An ephemeral node exists only while its session does, unless there are too many to delete in
- * one entry: then time checkpoints delete the rest. The listener gets the events of a write before
- * its result, and both before the next write is applied.
+ * gaps. An ephemeral node exists only while its session does, unless there are too many to delete
+ * in one entry: then time checkpoints delete the rest. The listener gets the events of a write
+ * before its result, and both before the next write is applied.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
