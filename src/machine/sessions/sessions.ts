@@ -314,7 +314,7 @@ function refused(code: ErrorInfo['code'], message: string): Admission {
 }
 
 /** Bytes of the keys, values and lists in a reply; 0 for one that only contains a few numbers. */
-export function replyBytes(reply: Reply): number {
+function replyBytes(reply: Reply): number {
   switch (reply.kind) {
     case 'put':
     case 'deleted':

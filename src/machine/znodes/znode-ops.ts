@@ -23,7 +23,7 @@ import {
 } from '../commands/znode-commands.js';
 import { aclBytesPerRequestMax, allows, permission, storedAcl } from './acl.js';
 import { countUsage, exceedsQuota, isQuotaTooDeep, measureUsage } from './quotas.js';
-import { aclOf, inlineBytesMax, loadOf, newZnode, type Znode } from './znode.js';
+import { aclOf, changed, inlineBytesMax, loadOf, newZnode, type Znode } from './znode.js';
 import {
   fixedPaths,
   isValidPath,
@@ -131,7 +131,10 @@ function needOf(op: ZnodeOp): Need {
 export function remove(context: Pick<WriteContext, 'tree' | 'zxid' | 'events'>, node: Znode): void {
   const { tree, events } = context;
   const found = tree.find(parentOf(node.path)) as Znode;
-  const parent = tree.put(found, { ...found, children: found.children - 1, pzxid: context.zxid });
+  const parent = tree.put(
+    found,
+    changed(found, { children: found.children - 1, pzxid: context.zxid }),
+  );
   tree.remove(node);
   countUsage(tree, node.path, { count: -1, bytes: -node.dataBytes });
   events.push({ type: eventType.deleted, node }, { type: eventType.childrenChanged, node: parent });
@@ -158,7 +161,7 @@ function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
   if (context.scans.left <= 0 && quotaTopOf(path, statsName) !== null) return zkError.quotaExceeded;
 
   const [children, creates] = [found.children + 1, (found.creates + 1) | 0];
-  const parent = tree.put(found, { ...found, children, creates, pzxid: context.zxid });
+  const parent = tree.put(found, changed(found, { children, creates, pzxid: context.zxid }));
   const node = tree.put(undefined, fresh, data);
   context.scans.left -= measureUsage(tree, node);
   countUsage(tree, path, growth);
@@ -198,8 +201,8 @@ function setData(context: WriteContext, op: SetZnodeData): Znode | ZkError {
   if (exceedsQuota(tree, op.path, growth)) return zkError.quotaExceeded;
   if (!fits(found.version, op)) return zkError.badVersion;
   const version = (found.version + 1) | 0;
-  const changed = { ...found, version, mzxid: context.zxid, mtime: context.timeMillis };
-  const node = tree.put(found, changed, op.data);
+  const next = changed(found, { version, mzxid: context.zxid, mtime: context.timeMillis });
+  const node = tree.put(found, next, op.data);
   countUsage(tree, op.path, growth);
   context.events.push({ type: eventType.dataChanged, node });
   return node;
@@ -225,7 +228,7 @@ function setAcl(context: WriteContext, op: ZnodeOp & { op: 'setAcl' }): Znode | 
   const found = permitted(context, op.path, permission.admin);
   if (typeof found === 'number') return found;
   if (!fits(found.aversion, op)) return zkError.badVersion;
-  const node = { ...found, acl: aclOf(entries), aversion: (found.aversion + 1) | 0 };
+  const node = changed(found, { acl: aclOf(entries), aversion: (found.aversion + 1) | 0 });
   if (exceedsEphemerals(tree, node, loadOf(op.path, found.acl))) return zkError.quotaExceeded;
   return tree.put(found, node);
 }

@@ -14,6 +14,7 @@ import { table, withPrefix } from '../store/tables.js';
 import { Ephemerals } from './ephemerals.js';
 import { PathCache } from './path-cache.js';
 import {
+  changed,
   childrenSpan,
   decodeZnode,
   deeperSpan,
@@ -174,7 +175,7 @@ export class ZnodeTree {
     const dataBytes = data?.length ?? 0;
     const copy = data && new Uint8Array(data);
     const loadedData = dataBytes > loadedBytesMax ? undefined : copy;
-    const after = this.#replace(before, { ...node, dataBytes, loadedData });
+    const after = this.#replace(before, changed(node, { dataBytes, loadedData }));
     if (dataBytes > inlineBytesMax) this.#setLongData(node.key, copy);
     else if ((before?.dataBytes ?? 0) > inlineBytesMax) this.#setLongData(node.key, null);
     return after;

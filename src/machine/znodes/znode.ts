@@ -188,6 +188,30 @@ export function newZnode(path: string, fields: Readonly<ZnodeFields>, acl: Acl):
   };
 }
 
+/** A copy of a node with some changes. A spread of the node takes several times as long. */
+export function changed(node: Znode, changes: Partial<Znode>): Znode {
+  const copy = {
+    path: node.path,
+    key: node.key,
+    czxid: node.czxid,
+    mzxid: node.mzxid,
+    pzxid: node.pzxid,
+    ctime: node.ctime,
+    mtime: node.mtime,
+    version: node.version,
+    aversion: node.aversion,
+    creates: node.creates,
+    children: node.children,
+    owner: node.owner,
+    isContainer: node.isContainer,
+    ttlMillis: node.ttlMillis,
+    acl: node.acl,
+    dataBytes: node.dataBytes,
+    loadedData: node.loadedData,
+  };
+  return Object.assign(copy, changes);
+}
+
 /** Estimated bytes of a node in V8. */
 export function heapBytesOf({ key, acl, loadedData }: Znode): number {
   const aclBytes = acl === openAcl ? 0 : 300 + 100 * acl.entries.length + 2 * acl.bytes.length;
