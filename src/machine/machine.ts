@@ -69,7 +69,7 @@ import type {
 } from './snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from './state-part.js';
 import { StateWeight } from './state-weight.js';
-import { Rows } from './store/rows.js';
+import { type RowBatch, Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
 import type { SeqRange } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
@@ -455,11 +455,28 @@ export class Machine {
   /** Returns the present state, which can be read while more entries are applied: data shared with
    * the machine is copied before it changes. The call itself is cheap. */
   freeze(): FrozenState {
+    return this.#freeze(this.#all());
+  }
+
+  /** Like `freeze`, but in place of the stored rows it returns their changes since the last call.
+   * The caller must write that batch to the store. */
+  takeCheckpoint(): FrozenState & { readonly batch: RowBatch } {
+    const { rows, storedRows } = this.#parts;
+    const heapParts = this.#freeze(this.#all().filter((part) => part !== storedRows));
+    return { ...heapParts, batch: rows.takeBatch() };
+  }
+
+  /** The memory of the changed rows that the store does not have yet. */
+  get rows(): Pick<Rows, 'overlayBytes' | 'unwrittenBytes'> {
+    return this.#parts.rows;
+  }
+
+  #freeze(wanted: readonly StatePart[]): FrozenState {
     const { index: configurationIndex, configuration } = this.configuration();
     const index = this.#appliedIndex;
     const term = this.#appliedTerm;
     for (const part of this.#all()) part.flush?.();
-    const parts = this.#all().map((part) => part.freeze());
+    const parts = wanted.map((part) => part.freeze());
     return {
       base: { index, term, configuration, configurationIndex },
       timeMillis: this.#timeMillis,

@@ -3,7 +3,6 @@
  * simulators have their own. When a callback reports success, the data is durable.
  */
 
-import type { Machine } from '../machine/machine.js';
 import type { LogBase, Membership } from '../raft/types.js';
 import type { DiskError } from '../storage/disk/disk.js';
 import type { LogStore, RecoveredLog, Scrub } from '../storage/log/log-store.js';
@@ -13,16 +12,23 @@ import type {
   SnapshotStore,
 } from '../storage/snapshots/snapshot-store.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
+import type { OpenedState } from './checkpoints/open-state.js';
 
 /** An open log and what was recovered from it. */
 export interface OpenedLog {
   readonly store: LogStore;
   readonly recovered: RecoveredLog;
-  /** The log's snapshots, and the machine restored from the newest valid one (restore.ts); null
-   * when all entries since the log's base must be applied. */
-  readonly snapshots: { readonly store: SnapshotStore; readonly machine: Machine | null };
+  /** The machine at an entry of this log, and its store. */
+  readonly state: OpenedState;
+  /** Files of snapshots, for followers and backups. */
+  readonly snapshots: SnapshotStore;
   /** Scrubs the log's files. @default they are not scrubbed */
   readonly scrub?: Scrub;
+}
+
+/** Closes a log and its store. */
+export function closeOpened(opened: Pick<OpenedLog, 'store' | 'state'>, done: () => void): void {
+  opened.state.store.close(() => opened.store.close(done));
 }
 
 /** The data folder of one server. */

@@ -16,7 +16,7 @@ import type { Log } from '../base/log.js';
 import type { Rng } from '../base/rng.js';
 import type { Usage } from '../base/usage.js';
 import type { Reply } from '../machine/commands/commands.js';
-import { Machine } from '../machine/machine.js';
+import type { Machine } from '../machine/machine.js';
 import { sessionsMax } from '../machine/sessions/sessions.js';
 import type { MachineVersions } from '../machine/versions.js';
 import { type Standbys, standbysMax } from '../membership/gossip/table.js';
@@ -46,7 +46,7 @@ import { Driver, type DriverEvents, type Refs, type RefusedRequest } from './con
 import { PendingAuth } from './consensus/pending-auth.js';
 import { Reads } from './consensus/reads.js';
 import { type ForwardPort, Requests } from './consensus/requests.js';
-import type { DataFolder, OpenedLog } from './data-folder.js';
+import { closeOpened, type DataFolder, type OpenedLog } from './data-folder.js';
 import type { GossipOfMembers } from './gossip/gossip-options.js';
 import { DiskAlarm } from './health/disk-alarm.js';
 import { StateCheck, strangeState } from './health/state-check.js';
@@ -88,8 +88,8 @@ export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuota
   /** The members' health by gossip. */
   readonly gossip: GossipOfMembers;
   readonly folder: Pick<DataFolder, 'openIncoming' | 'installIncoming'>;
-  /** A majority has another state than this member (state-check.ts). Neither this run nor a later
-   * one may continue from the local data. @param reason one line. */
+  /** A majority has another state than this member (state-check.ts), or its store is damaged.
+   * Neither this run nor a later one may continue from the local data. @param reason one line. */
   readonly distrusted: (reason: string) => void;
   readonly listener: MemberListener;
 }
@@ -143,6 +143,7 @@ export class Member {
   readonly #options: MemberOptions;
   readonly #deps: MemberDeps;
   readonly #store: LogStore;
+  readonly #opened: Pick<OpenedLog, 'store' | 'state'>;
   readonly #driver: Driver;
   readonly #applier: Applier;
   readonly #keepalives: Keepalives;
@@ -163,7 +164,8 @@ export class Member {
     this.#options = options;
     this.#deps = deps;
     this.#store = store;
-    this.machine = opened.snapshots.machine ?? new Machine(recovered.base);
+    this.machine = opened.state.machine;
+    this.#opened = { store, state: opened.state };
     const { machine } = this;
     this.policy = new ActivePolicy(options.policy, () => machine.policy());
     this.pendingAuth = new PendingAuth(place.joinIndex, { machine, store, recovered });
@@ -204,6 +206,7 @@ export class Member {
     [this.versions, this.states] = this.#makeGuards();
     this.#applier = this.#makeApplier();
     this.snapshots = this.#makeSnapshots(opened);
+    opened.state.store.onDamage = (reason) => this.#storeDamaged(reason);
     this.#parts = this.#inOrder();
   }
 
@@ -252,7 +255,20 @@ export class Member {
   #end(error: ErrorInfo, closed: () => void): void {
     this.#stopped = error;
     for (const part of this.#parts) part.stop?.(error);
-    this.snapshots.close(() => this.#store.close(closed));
+    this.snapshots.close(() => closeOpened(this.#opened, closed));
+  }
+
+  /** The machine may be in the middle of an entry, so it must neither go on nor answer. */
+  #storeDamaged(reason: string): void {
+    this.#stopped = stopping;
+    this.#applier.stop();
+    const advice = 'a cluster of one server needs its backup';
+    this.#deps.distrusted(`the store is damaged (${reason}); ${advice}`);
+  }
+
+  /** Damage in the store makes other parts fail too. It ends in a repair, and not in an exit. */
+  #fatal(reason: string): void {
+    if (!this.#opened.state.store.isDamaged) this.#deps.listener.fatal(reason);
   }
 
   /** The error for requests after the member has stopped; null while it runs. */
@@ -276,7 +292,7 @@ export class Member {
         // The log is unchanged, and the leader will offer a snapshot again.
         if (error !== null) log.warn({ error: error.message }, 'snapshot not installed');
         else log.info({ index, term, millis }, 'snapshot installed');
-        if (this.#closed !== null) return opened.store.close(this.#closed);
+        if (this.#closed !== null) return closeOpened(opened, this.#closed);
         listener.replaced(opened);
       });
     };
@@ -441,7 +457,7 @@ export class Member {
         listener.ticked(this.core.leader);
       },
       send: (message) => this.#send(message),
-      fatal: (reason) => listener.fatal(reason),
+      fatal: (reason) => this.#fatal(reason),
     };
   }
 
@@ -468,7 +484,7 @@ export class Member {
         if (reply !== null) listener.commandApplied(reply, entry);
         this.requests.applied(entry, reply);
         this.leaseManager.applied(entry, reply);
-        this.snapshots.snapshotter.applied(entry);
+        this.snapshots.checkpointer.applied(entry);
         if (reply?.kind === 'stateChecked') this.states.checkAsked();
         if (entry.configuration === null) return;
         this.membership.configurationApplied(entry.index, entry.configuration);
@@ -478,14 +494,15 @@ export class Member {
         this.#driver.applied(index);
         this.reads.applied(index);
         this.requests.appliedUpTo(index);
-        this.snapshots.snapshotter.sliceEnded();
+        this.snapshots.checkpointer.poll();
         listener.applied(index);
       },
-      fatal: (reason) => listener.fatal(reason),
+      fatal: (reason) => this.#fatal(reason),
     };
     const newestVersion = this.#options.versions.newest;
     const parts = { machine, core, store: this.#store, clock, meters };
-    return new Applier({ ...parts, newestVersion, listener: applied });
+    const hasRoom = (): boolean => this.snapshots.checkpointer.hasRoom;
+    return new Applier({ ...parts, newestVersion, hasRoom, listener: applied });
   }
 
   #makeRequests(): Requests {
@@ -515,7 +532,7 @@ export class Member {
       driver: this.#driver,
       core: this.core,
       policy: () => this.policy.policy,
-      snapshotBytes: (id) => this.snapshots.snapshotSenders.snapshotBytes(id),
+      snapshotBytes: (id) => this.snapshots.progressOf(id),
       tombstones: () => this.machine.tombstones(),
     });
   }
@@ -538,8 +555,7 @@ export class Member {
     ];
   }
 
-  #makeSnapshots({ store, recovered, snapshots, scrub }: OpenedLog): MemberSnapshots {
-    const { listener } = this.#deps;
+  #makeSnapshots({ store, recovered, state, snapshots, scrub }: OpenedLog): MemberSnapshots {
     return new MemberSnapshots(this.#options, recovered.base, {
       ...this.#deps,
       place: this.place,
@@ -547,14 +563,16 @@ export class Member {
       core: this.core,
       driver: this.#driver,
       store,
-      snapshots: snapshots.store,
+      snapshots,
+      rows: state.store,
+      applier: this.#applier,
       scrub: scrub ?? null,
       membership: this.membership,
       newestVersion: this.#options.versions.newest,
       shortage: () => this.alarm.line,
       follows: (peer) => this.#follows(peer),
       install: (base) => this.#install(base),
-      fatal: (reason) => listener.fatal(reason),
+      fatal: (reason) => this.#fatal(reason),
     });
   }
 

@@ -160,7 +160,7 @@ export interface ServerConfig {
   readonly voters: number;
   /** How long a new server must be healthy before it gets a vote. @default 5000 */
   readonly stabilisation: number;
-  /** Log entries between two snapshots. @default 100,000 */
+  /** Log entries between two checkpoints, at most. @default 50,000 */
   readonly snapshotEntries: number;
   /** Limit for all snapshots that are sent to other servers together. @default 128 MiB */
   readonly snapshotBytesPerSecond: number;
@@ -322,7 +322,7 @@ const settings: readonly Setting[] = [
   { name: 'repair', fallback: true, read: yesOrNo },
   { name: 'voters', fallback: 5, read: whole(1, 7) },
   { name: 'stabilisation', fallback: 5000, read: duration(0, 3_600_000) },
-  { name: 'snapshotEntries', fallback: 100_000, read: whole(1, 1_000_000_000) },
+  { name: 'snapshotEntries', fallback: 50_000, read: whole(1, 1_000_000_000) },
   { name: 'snapshotBytesPerSecond', fallback: 134_217_728, read: size(1024, 10_000_000_000) },
   { name: 'catchUpBytes', fallback: 536_870_912, read: size(0, 1_000_000_000_000_000) },
   { name: 'stateCheck', fallback: 600_000, read: duration(0, 1_000_000_000) },

@@ -15,6 +15,7 @@ import { machineVersions } from '../machine/versions.js';
 import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
 import type { Membership } from '../raft/types.js';
+import { checkpointDefaults } from '../replica/checkpoints/checkpointer.js';
 import type { OpenedLog } from '../replica/data-folder.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
 import { backgroundClock, nodeClock } from '../transport/api/node-clock.js';
@@ -493,6 +494,10 @@ class RunningServer implements ServerRun {
     if (this.#isDistrusted) return;
     this.#isDistrusted = true;
     this.#log.error({ reason }, 'the state of this member is wrong; it stops serving');
+    // Not at once: a front end may be in the middle of the read that has found the damage.
+    queueMicrotask(() => {
+      for (const front of this.#fronts.all) front.leave();
+    });
     this.#folder.distrust(reason).then(
       () => void this.#stop({ reason: 'damaged', message: reason }),
       (error: Error) => {
@@ -535,7 +540,11 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
   return {
     tickMillis,
     snapshotEntries: config.snapshotEntries,
-    snapshotBytes: segmentBytes,
+    segmentBytes,
+    checkpoints: {
+      logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
+      unwrittenBytesMax: memory.uncommitted,
+    },
     transferBytesPerSecond: config.snapshotBytesPerSecond,
     versions: machineVersions,
     laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax(segmentBytes)),

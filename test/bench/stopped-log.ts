@@ -5,8 +5,10 @@
 
 import { crc32 } from 'node:zlib';
 import type { Membership } from '../../src/raft/types.js';
+import { closeOpened } from '../../src/replica/data-folder.js';
 import { RecordReader } from '../../src/replica/reads/record-reader.js';
 import { promised } from '../../src/server/folder/disk-faults.js';
+import { withState } from '../../src/server/folder/snapshots.js';
 import { wholeMachine } from '../../src/server/offline/stopped-backup.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { type Identity, loadIdentity } from '../../src/storage/folder/folder-files.js';
@@ -29,8 +31,9 @@ export async function openStopped(data: string): Promise<StoppedLog> {
   const options = { directory: `${data}/log`, clusterId, memberId, waitsForDiskSpace: false };
   const deps = { disk, checksum: crc32, clock: nodeClock, log: new EventLog(), onFatal: () => {} };
   const opened = await promised<OpenedWal>((done) => openWal(options, deps, done));
+  const whole = await withState(data, clusterId, opened, deps.log);
   const { store } = opened;
-  const machine = await wholeMachine(data, clusterId, opened);
+  const machine = await wholeMachine(whole);
   const reader = new RecordReader({ machine, store, core: { entriesInMemory: () => null } });
-  return { reader, close: () => new Promise((closed) => store.close(closed)) };
+  return { reader, close: () => new Promise((closed) => closeOpened(whole, closed)) };
 }

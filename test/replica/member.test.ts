@@ -6,12 +6,15 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import { Machine, MachineParts } from '../../src/machine/machine.js';
+import { Rows } from '../../src/machine/store/rows.js';
 import { machineVersions } from '../../src/machine/versions.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
 import { enterJoint } from '../../src/raft/configuration/conf-change.js';
 import type { Message } from '../../src/raft/messages.js';
 import { raftOptionsDefault } from '../../src/raft/options.js';
 import type { HardState, LogBase, Membership } from '../../src/raft/types.js';
+import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import type { OpenedLog } from '../../src/replica/data-folder.js';
 import { Member, type MemberDeps } from '../../src/replica/member.js';
@@ -21,6 +24,7 @@ import type { SnapshotStore } from '../../src/storage/snapshots/snapshot-store.j
 import { decodeMessage, encodeMessage } from '../../src/wire/peer/message-codec.js';
 import { decodeTransfer, encodeTransfer } from '../../src/wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../src/wire/peer/transfer-messages.js';
+import { MemoryStore } from '../sim/memory-store.js';
 import { base } from '../storage/wal-fixture.js';
 import { CollectedLog } from '../transport/transport-world.js';
 import { HandClock } from './hand-clock.js';
@@ -95,7 +99,9 @@ class Stage {
     const parts = { hardState, origin: base, base: from, termRuns: [], configurations: [] };
     const recovered = { ...parts, lastIndex: from.index, tail: [], tornBytes: 0 };
     const snapshots = { newest: { index: 0, fileBytes: 0 } } as unknown as SnapshotStore;
-    return { store, recovered, snapshots: { store: snapshots, machine: null } };
+    const rows = new GuardedStore(new MemoryStore());
+    const machine = new Machine(from, MachineParts.of(from, new Rows(rows)));
+    return { store, recovered, snapshots, state: { machine, store: rows } };
   }
 
   settle(): void {

@@ -59,6 +59,11 @@ function install(): void {
     watcher?.frozen(this);
     return freeze.call(this);
   };
+  const { takeCheckpoint } = Machine.prototype;
+  Machine.prototype.takeCheckpoint = function (this: Machine) {
+    watcher?.frozen(this);
+    return takeCheckpoint.call(this);
+  };
   const { finish } = MachineRestoring.prototype;
   MachineRestoring.prototype.finish = function (this: MachineRestoring): Machine {
     const machine = finish.call(this);

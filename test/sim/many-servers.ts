@@ -9,6 +9,7 @@
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
 import { raftOptionsDefault } from '../../src/raft/options.js';
 import type { Index } from '../../src/raft/types.js';
+import { checkpointDefaults } from '../../src/replica/checkpoints/checkpointer.js';
 import { watch } from './hooks.js';
 import type { SimHost } from './sim-host.js';
 import type { Swarm } from './swarm.js';
@@ -209,6 +210,7 @@ export function calmSwarm(servers: number): Swarm {
     laggardBytesMax: null,
     scrubBytesPerSecond: 0,
     stateCheckMillis: 0,
+    checkpoints: checkpointDefaults,
     snapshotEntries: 1_000_000,
     transferBytesPerSecond: 1e8,
     walTailBytesMax: 1 << 20,

@@ -67,6 +67,8 @@ export const markNames = [
   'past revision read',
   'compacted revision refused',
   'read of a bounded age',
+  'checkpoint written',
+  'started from a checkpoint',
   'snapshot written',
   'started from a snapshot',
   'damaged snapshot skipped',

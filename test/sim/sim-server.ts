@@ -42,14 +42,8 @@ import type { SimDisk } from './sim-disk.js';
 import { SimFronts } from './sim-fronts.js';
 import type { SimProcess } from './sim-process.js';
 import { simSigner } from './sim-signer.js';
-import {
-  incomingPath,
-  newHash,
-  scrubOf,
-  snapshotFolder,
-  withoutSnapshots,
-  withSnapshots,
-} from './sim-snapshots.js';
+import { incomingPath, newHash, scrubOf, snapshotFolder, withState } from './sim-snapshots.js';
+import { storePath } from './sim-store.js';
 import { SimTransport } from './sim-transport.js';
 import { livesClass, type Swarm } from './swarm.js';
 import { OldReplica } from './upgrades.js';
@@ -264,12 +258,15 @@ export class SimServer {
   /** Opens the log like a start does. */
   #open(place: Membership, done: OpenedDone): void {
     openWal(this.#walOptions(place), this.#walDeps(), (error, opened) => {
-      if (opened === null) return done(error, null);
-      const watched = this.#watched(place, opened);
-      const of = { clusterId: place.clusterId, newestVersion: this.#plan.versions.newest };
-      withSnapshots(this.#deps, of, watched, (fault, whole) => {
-        done(fault, whole === null ? null : this.#readOver(whole));
-      });
+      if (opened === null) done(error, null);
+      else this.#addState(place, opened, done);
+    });
+  }
+
+  #addState(place: Membership, opened: OpenedWal, done: OpenedDone): void {
+    const of = { clusterId: place.clusterId, newestVersion: this.#plan.versions.newest };
+    withState(this.#deps, of, this.#watched(place, opened), (error, whole) => {
+      done(error, whole === null ? null : this.#readOver(whole));
     });
   }
 
@@ -334,6 +331,7 @@ export class SimServer {
   ): void {
     const { disk } = this.#deps;
     const removeAll = (): void => {
+      disk.media.delete(storePath);
       for (const each of [snapshotFolder, incomingPath, logFolder]) {
         for (const name of disk.media.list(each)) disk.media.delete(`${each}/${name}`);
       }
@@ -341,10 +339,7 @@ export class SimServer {
     disk.change(removeAll, 0, () => {
       createWal(this.#walOptions(place), base, this.#walDeps(), (error, opened) => {
         if (opened === null) done(error, null);
-        else {
-          const whole = withoutSnapshots(this.#deps, this.#watched(place, opened));
-          done(null, this.#readOver(whole));
-        }
+        else this.#addState(place, opened, done);
       });
     });
   }

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../src/base/clock.js';
 import type { Log } from '../../src/base/log.js';
-import { restoreMachine } from '../../src/replica/consensus/restore.js';
+import { openState } from '../../src/replica/checkpoints/open-state.js';
 import type { OpenedLog } from '../../src/replica/data-folder.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { Scrub, ScrubFinding } from '../../src/storage/log/log-store.js';
@@ -16,6 +16,7 @@ import { Scrubber } from '../../src/storage/offline/scrubber.js';
 import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
 import type { RunningHash } from '../../src/storage/snapshots/snapshot-format.js';
 import type { SimDisk } from './sim-disk.js';
+import { simStoreDirectory } from './sim-store.js';
 
 /** The folder of the snapshots. */
 export const snapshotFolder = '/data/snapshots';
@@ -34,23 +35,19 @@ export interface SnapshotPlace {
   readonly log: Log;
 }
 
-/** Adds the snapshots to a log, and the machine restored from the newest good one. */
-export function withSnapshots(
+/** Adds its state to a log. */
+export function withState(
   place: SnapshotPlace,
   of: { readonly clusterId: string; readonly newestVersion: number },
   opened: OpenedWal,
   done: (error: DiskError | null, opened: OpenedLog | null) => void,
 ): void {
   const { recovered } = opened;
-  const store = filesOf(place);
-  restoreMachine({ ...of, recovered, snapshots: store, log: place.log }, (error, machine) => {
-    done(error, error === null ? { ...opened, snapshots: { store, machine } } : null);
+  const snapshots = filesOf(place);
+  const directory = simStoreDirectory(place.disk);
+  openState({ ...of, recovered, snapshots, directory, log: place.log }, (error, state) => {
+    done(error, state === null ? null : { ...opened, snapshots, state });
   });
-}
-
-/** Adds an empty set of snapshots to a new log. */
-export function withoutSnapshots(place: SnapshotPlace, opened: OpenedWal): OpenedLog {
-  return { ...opened, snapshots: { store: filesOf(place), machine: null } };
 }
 
 /** Creates the scrubber, as in data-folder.ts. A day is a few seconds here.

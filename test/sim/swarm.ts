@@ -177,8 +177,10 @@ export interface Swarm {
   readonly walTailBytesMax: number;
   /** Time between two comparisons of states, milliseconds; 0: none. */
   readonly stateCheckMillis: number;
-  /** Number of entries after which a snapshot is due. */
+  /** Number of entries after which a checkpoint is due. */
   readonly snapshotEntries: number;
+  /** The other reasons for one, and the limit of unwritten rows. */
+  readonly checkpoints: { readonly idleMillis: number; readonly unwrittenBytesMax: number };
   readonly transferBytesPerSecond: number;
   /** Scrubbing rate, bytes per second; 0: no scrubbing. */
   readonly scrubBytesPerSecond: number;
@@ -314,6 +316,10 @@ export function drawSwarm(
     walTailBytesMax: pick(rng, [0, 512, 4096, 1 << 20]),
     stateCheckMillis: areCompared ? pick(states, [1000, 3000, 8000]) : 0,
     snapshotEntries: pick(snapshots, [5, 20, 50, 200, 1_000_000]),
+    checkpoints: {
+      idleMillis: pick(snapshots, [50, 500, 10_000]),
+      unwrittenBytesMax: pick(snapshots, [4096, 65_536, 33_554_432]),
+    },
     laggardBytesMax,
     transferBytesPerSecond: pick(compaction, [100_000, 400_000, 1e8]),
     scrubBytesPerSecond: areReadOver ? pick(scrubs, [20_000, 200_000]) : 0,

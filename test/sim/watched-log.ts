@@ -33,6 +33,7 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
         space(shortage);
       });
     },
+    reportShortage: (error) => store.reportShortage(error),
     segmentLeft: (entries) => store.segmentLeft(entries),
     writeTimes: () => store.writeTimes(),
     close: (done) => store.close(done),

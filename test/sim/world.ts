@@ -46,6 +46,8 @@ const clientHostFirst = 58;
 
 /** Log lines of a server that count as rare events. */
 const markOfEvent: ReadonlyMap<string, Mark> = new Map([
+  ['checkpoint written', 'checkpoint written'],
+  ['checkpoint restored', 'started from a checkpoint'],
   ['snapshot written', 'snapshot written'],
   ['snapshot restored', 'started from a snapshot'],
   ['snapshot skipped', 'damaged snapshot skipped'],

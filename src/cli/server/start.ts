@@ -48,7 +48,7 @@ export function addStart(program: Command, ending: Ending): void {
     .option('--record-bytes-max <size>', 'largest record or value (default: 1MiB)')
     .option('--voters <n>', 'number of voters, odd (default: 5)')
     .option('--stabilisation <time>', 'time until a healthy new server votes (default: 5s)')
-    .option('--snapshot-entries <n>', 'log entries between snapshots (default: 100000)')
+    .option('--snapshot-entries <n>', 'log entries between checkpoints (default: 50000)')
     .option('--snapshot-bytes-per-second <size>', 'rate of sending snapshots (default: 128MiB)')
     .option('--catch-up-bytes <size>', 'log kept for servers that are behind (default: 512MiB)')
     .option('--state-check <time>', 'time between state corruption checks (default: 10m)')

@@ -30,6 +30,7 @@ const routine: ReadonlySet<string> = new Set([
   'writing a snapshot',
   'snapshot',
   'snapshot written',
+  'checkpoint written',
 ]);
 
 type Level = TimelineEvent['level'];

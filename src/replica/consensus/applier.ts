@@ -11,6 +11,7 @@
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { Meters } from '../../base/meters.js';
+import { StoreDamageError } from '../../base/store.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
@@ -44,6 +45,8 @@ export interface ApplierDeps {
   /** The newest machine version that this program supports. */
   readonly newestVersion: number;
   readonly listener: AppliedListener;
+  /** False while too many rows are not written: it then pauses until `wake`. @default true */
+  readonly hasRoom?: () => boolean;
   /** @default nothing is measured */
   readonly meters?: Meters | undefined;
 }
@@ -68,6 +71,16 @@ export class Applier {
     this.#stopped = true;
   }
 
+  /** False while a long command is being prepared. */
+  get isBetweenEntries(): boolean {
+    return this.#steps === null;
+  }
+
+  /** Continues after a pause for lack of room. */
+  wake(): void {
+    if (!this.#busy) this.#slice();
+  }
+
   /** Everything up to `index` is committed. */
   applyUpTo(index: Index): void {
     assert(index >= this.#target, 'the commit index never falls');
@@ -81,6 +94,7 @@ export class Applier {
     const begun = clock.monotonicMillis();
     const before = machine.appliedIndex;
     while (machine.appliedIndex < this.#target && !this.#stopped) {
+      if (this.#deps.hasRoom?.() === false) break;
       if (this.#next === this.#entries.length && !this.#fetch()) break;
       this.#applyNext();
       if (
@@ -155,9 +169,9 @@ export class Applier {
     } catch (error) {
       this.#stopped = true;
       const why = error instanceof Error ? error.message : String(error);
-      listener.fatal(
-        `log entry ${entry.index} cannot be applied (${why}): install a newer version`,
-      );
+      const advice =
+        error instanceof StoreDamageError ? 'the store is damaged' : 'install a newer version';
+      listener.fatal(`log entry ${entry.index} cannot be applied (${why}): ${advice}`);
       return 'not applied';
     }
   }

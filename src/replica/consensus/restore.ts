@@ -1,7 +1,6 @@
 /**
- * Restores the machine at a start from the newest valid snapshot that fits the log, instead of
- * applying all entries again. Other snapshots are skipped. Without a snapshot, a log that was never
- * compacted still gives the state; a compacted one does not.
+ * Loads a snapshot that fits the log into an empty store, batch by batch, after an installation or
+ * a restore. Other snapshots are skipped.
  *
  * Invariant: a restored machine equals one that has applied this log up to its applied index. The
  * snapshot has the same cluster, the same term at that index (so the same prefix, by Log Matching)
@@ -9,16 +8,21 @@
  */
 
 import type { Log } from '../../base/log.js';
+import type { Store } from '../../base/store.js';
 import type { Machine } from '../../machine/machine.js';
 import { MachineRestoring } from '../../machine/restoring.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import { Rows } from '../../machine/store/rows.js';
 import type { ConfigurationAt, Index, Term } from '../../raft/types.js';
-import type { DiskError } from '../../storage/disk/disk.js';
+import type { DiskError, Done } from '../../storage/disk/disk.js';
 import type { RecoveredLog } from '../../storage/log/log-store.js';
 import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
+
+/** Rows that are loaded gather up to this much memory before they are written, bytes. */
+const batchBytes = 8 * 1024 * 1024;
 
 /** The log that a snapshot must fit. */
 export interface SnapshotPlace {
@@ -32,6 +36,8 @@ export interface SnapshotPlace {
 export interface RestoreOrder extends SnapshotPlace {
   readonly recovered: RecoveredLog;
   readonly snapshots: SnapshotStore;
+  /** An empty store, which receives the rows. @default they stay in memory */
+  readonly store?: Store;
   readonly log: Log;
   /** Receives how many bytes of the snapshot at `index` are read. @default not reported */
   readonly moved?: (index: Index, bytes: number) => void;
@@ -45,36 +51,58 @@ type RestoreDone = (error: DiskError | null, machine: Machine | null) => void;
 export function restoreMachine(order: RestoreOrder, done: RestoreDone): void {
   let restored: Machine | null = null;
   let newestVersion = 0;
+  let isStoreUsed = false;
+  let writeError: DiskError | null = null;
   const admit = (header: SnapshotHeader): SnapshotSink | string => {
     newestVersion = Math.max(newestVersion, header.version);
     const fault = misfit(header, order);
     if (fault !== null) return fault;
-    const sink = machineSink(header, (machine) => {
+    if (isStoreUsed) return 'the store has rows of a newer one';
+    isStoreUsed = order.store !== undefined;
+    const keep = (machine: Machine): void => {
       restored = machine;
-    });
+    };
+    const sink = machineSink(header, keep, order.store);
+    const drain = (drained: Done): void => {
+      sink.drain((error) => {
+        writeError = error;
+        drained(error);
+      });
+    };
     let bytes = 0;
     const chunk = (piece: Uint8Array): number => {
       bytes += piece.length;
       order.moved?.(header.base.index, bytes);
       return sink.chunk(piece);
     };
-    return { ...sink, chunk };
+    return { ...sink, chunk, drain };
   };
   order.snapshots.load(admit, (loaded) => {
-    if (loaded === null) return done(missingState(order, newestVersion), null);
+    if (loaded === null) return done(writeError ?? missingState(order, newestVersion), null);
     const { index, term } = loaded.base;
     order.log.debug({ index, term, lastIndex: order.recovered.lastIndex }, 'snapshot restored');
     done(null, restored);
   });
 }
 
-/** Builds a machine from a snapshot's chunks. @param restored called after the last chunk. */
+/** Builds a machine from a snapshot's chunks. @param restored called after the last chunk
+ * @param store an empty one, which receives the rows. @default they stay in memory */
 export function machineSink(
   header: SnapshotHeader,
   restored: (machine: Machine) => void,
-): SnapshotSink {
-  const restoring = new MachineRestoring(header);
+  store?: Store,
+): Required<SnapshotSink> {
+  const rows = new Rows(store);
+  const restoring = new MachineRestoring(header, rows);
   return {
+    drain: (done) => {
+      if (store === undefined || rows.overlayBytes < batchBytes) return done(null);
+      const batch = rows.takeBatch();
+      store.write(batch.changes, (error) => {
+        if (error === null) batch.written();
+        done(error);
+      });
+    },
     chunk: (bytes) => asWireError(() => decodeRows(bytes, (row) => restoring.take(row))),
     end: () => restored(asWireError(() => restoring.finish())),
   };

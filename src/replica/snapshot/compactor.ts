@@ -1,6 +1,6 @@
 /**
- * Decides when the log drops its beginning, and how much of it. Two snapshots are kept, and the
- * older one covers all that is dropped, so either may be damaged. Files with records that are still
+ * Decides when the log drops its beginning, and how much of it. The store's checkpoint covers all
+ * that is dropped. Every server keeps some entries before it, because it may lead soon. Files with records that are still
  * needed become the archive. It is checked again regularly, because records are trimmed.
  *
  * A leader keeps more for followers that are behind. Only a snapshot can replace dropped entries,
@@ -18,7 +18,6 @@ import type { RetainedRanges } from '../../machine/streams/retained-ranges.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import type { LogStore } from '../../storage/log/log-store.js';
-import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 
 /** Entries are kept for followers that were heard within this time, milliseconds. A machine that
  * restarts is back by then. */
@@ -30,10 +29,6 @@ const sweepMillis = 60_000;
 /** The same while the disk is full, milliseconds: writers wait for the space that a trim frees. */
 const fullSweepMillis = 2000;
 
-/** How long after its start a server checks the older snapshot, milliseconds: other reads are more
- * urgent at the start. */
-const validateAfterMillis = 10_000;
-
 /** How many streams are checked in one turn of the event loop: some hundred microseconds. */
 const streamsAtOnce = 500;
 
@@ -41,7 +36,8 @@ export interface CompactorDeps {
   readonly machine: Pick<Machine, 'appliedIndex' | 'countRecords'>;
   readonly core: Pick<RaftCore, 'status'>;
   readonly store: Pick<LogStore, 'rangesUpTo' | 'bytesAfter' | 'compact'>;
-  readonly snapshots: Pick<SnapshotStore, 'covered' | 'validateCovered' | 'newest'>;
+  /** The size of the state, bytes. */
+  readonly stateBytes: () => number;
   readonly clock: Clock;
   readonly log: Log;
   /** The core's log begins after `base` from now on. */
@@ -59,8 +55,12 @@ export interface CompactorDeps {
 
 /** How much of the log is kept. */
 export interface CompactorOptions {
-  /** For followers that are behind, bytes; at least the length of the newest snapshot. */
+  /** For followers that are behind, bytes; at least the size of the state. */
   readonly laggardBytesMax: number;
+  /** Every server keeps this many entries before its checkpoint, unless they exceed `keptBytes` or
+   * its disk is full. */
+  readonly keptEntries: number;
+  readonly keptBytes: number;
   /** One tick of the core, milliseconds. */
   readonly tickMillis: number;
 }
@@ -76,10 +76,10 @@ interface Work {
 export class Compactor {
   readonly #options: CompactorOptions;
   readonly #deps: CompactorDeps;
-  /** Possible bases of the log, rising: the present one, then snapshots that a newer one covers. */
+  /** Possible bases of the log, rising: the present one, then checkpoints. */
   #bases: LogBase[];
   #sweptAt: number;
-  #validateAt: number;
+  #hasNewBase = false;
   #work: Work | null = null;
   #isStopped = false;
 
@@ -89,24 +89,23 @@ export class Compactor {
     this.#deps = deps;
     this.#bases = [base];
     this.#sweptAt = deps.clock.monotonicMillis();
-    this.#validateAt = this.#sweptAt + validateAfterMillis;
+  }
+
+  /** The store has a checkpoint at this entry. */
+  checkpointed(base: LogBase): void {
+    if (base.index <= (this.#bases.at(-1) as LogBase).index) return;
+    this.#bases.push(base);
+    this.#hasNewBase = true;
   }
 
   /** Once a tick. */
   ticked(): void {
     if (this.#work !== null) return this.#goOn(this.#work);
-    const { snapshots, clock, isHeld, hasSpace } = this.#deps;
-    const { covered } = snapshots;
-    const isNew = covered !== null && covered.index > (this.#bases.at(-1) as LogBase).index;
-    if (isNew) this.#bases.push(covered);
+    const { clock, isHeld, hasSpace } = this.#deps;
     const now = clock.monotonicMillis();
-    if (now >= this.#validateAt) {
-      this.#validateAt = Number.POSITIVE_INFINITY;
-      snapshots.validateCovered();
-    }
     if (isHeld?.() === true) return;
     const pauseMillis = hasSpace?.() === false ? fullSweepMillis : sweepMillis;
-    if (isNew || now - this.#sweptAt >= pauseMillis) this.#begin(now);
+    if (this.#hasNewBase || now - this.#sweptAt >= pauseMillis) this.#begin(now);
   }
 
   /** Begins nothing more. What the log is doing ends by itself. */
@@ -116,6 +115,7 @@ export class Compactor {
 
   #begin(now: number): void {
     this.#sweptAt = now;
+    this.#hasNewBase = false;
     const base = this.#choose();
     const files = this.#deps.store.rangesUpTo(base.index);
     if (files.length === 0) return;
@@ -153,13 +153,17 @@ export class Compactor {
 
   /** The furthest base that leaves the followers what they need, within the limit. */
   #choose(): LogBase {
-    const { store, snapshots, keepAfter } = this.#deps;
+    const { store, stateBytes, keepAfter, hasSpace } = this.#deps;
+    const { keptEntries, keptBytes } = this.#options;
+    const newest = (this.#bases.at(-1) as LogBase).index;
     const needed = this.#neededAfter();
     const indexMax = keepAfter?.() ?? Number.POSITIVE_INFINITY;
-    const bytesMax = Math.max(this.#options.laggardBytesMax, snapshots.newest.fileBytes);
+    const bytesMax = Math.max(this.#options.laggardBytesMax, stateBytes());
     let chosen = this.#bases[0] as LogBase;
     for (const base of this.#bases) {
       if (base.index > indexMax) break;
+      const isRecent = newest - base.index < keptEntries && hasSpace?.() !== false;
+      if (isRecent && store.bytesAfter(base.index) <= keptBytes) break;
       const isTooLong = store.bytesAfter(chosen.index) > bytesMax;
       if (base.index <= needed || isTooLong) chosen = base;
     }

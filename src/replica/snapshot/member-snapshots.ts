@@ -1,5 +1,5 @@
 /**
- * The snapshots of a running member. It writes them, compacts its log after them, and sends them to
+ * The snapshots of a running member. It writes checkpoints, compacts its log behind them, and sends snapshots to
  * clients as backups and to followers that need entries from before its log. If it is such a
  * follower itself, it receives one from its leader. Each task has a part of its own. This one
  * connects them, and checks what the leader offers.
@@ -11,9 +11,17 @@ import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore, Scrub } from '../../storage/log/log-store.js';
+import { segmentBytesMaxDefault } from '../../storage/log/wal-options.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import type { PeerId } from '../../transport/api/transport.js';
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
+import {
+  Checkpointer,
+  type CheckpointOptions,
+  checkpointDefaults,
+} from '../checkpoints/checkpointer.js';
+import type { GuardedStore } from '../checkpoints/guarded-store.js';
+import type { Applier } from '../consensus/applier.js';
 import type { Driver } from '../consensus/driver.js';
 import type { DataFolder } from '../data-folder.js';
 import { DamagedLeader, type DamagedLeaderDeps, ScrubReport } from '../health/scrub-report.js';
@@ -28,10 +36,12 @@ import { Snapshotter } from './snapshotter.js';
 export interface MemberSnapshotsOptions {
   /** One tick of the core, milliseconds. */
   readonly tickMillis: number;
-  /** A snapshot is due after this many entries (snapshotter.ts). */
+  /** A checkpoint is due after this many entries, and the log keeps as many before it. */
   readonly snapshotEntries: number;
-  /** Or after this many bytes of entries. @default 67108864 */
-  readonly snapshotBytes?: number;
+  /** The other reasons for a checkpoint. @default `checkpointDefaults` */
+  readonly checkpoints?: Partial<Omit<CheckpointOptions, 'entries'>>;
+  /** Length of a segment of the log, bytes. @default 67108864 */
+  readonly segmentBytes?: number;
   /** How much of the log is kept for followers that are behind, bytes (compactor.ts); null: all of
    * it, forever. */
   readonly laggardBytesMax: number | null;
@@ -59,11 +69,16 @@ export interface MemberSnapshotsDeps extends SnapshotSendersDeps {
   readonly follows: (peer: PeerId) => boolean;
   /** A complete snapshot up to `base` is on disk. It must replace the beginning of the log. */
   readonly install: (base: LogBase) => void;
+  /** The store of the machine. */
+  readonly rows: GuardedStore;
+  readonly applier: Pick<Applier, 'isBetweenEntries' | 'wake'>;
   readonly fatal: (reason: string) => void;
 }
 
 export class MemberSnapshots {
-  /** Writes snapshots. It must learn of each applied entry. */
+  /** Writes checkpoints. It must learn of each applied entry. */
+  readonly checkpointer: Checkpointer;
+  /** Writes snapshots on request. */
   readonly snapshotter: Snapshotter;
   /** Snapshots that this server sends while it leads. */
   readonly snapshotSenders: SnapshotSenders;
@@ -78,8 +93,6 @@ export class MemberSnapshots {
   readonly #cleaner: SegmentCleaner;
   readonly #damagedLeader: DamagedLeader;
   #isStopped = false;
-  /** A newer state replaces that of this member, so no last snapshot is written. */
-  #isReplaced = false;
 
   /** @param base of the log as it was opened. */
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
@@ -97,33 +110,39 @@ export class MemberSnapshots {
     });
     this.snapshotSenders = new SnapshotSenders(options.transferBytesPerSecond, {
       ...deps,
+      snapshots: {
+        openNewest: (done) => this.#openForFollower(done),
+        validateNewest: () => store.validateNewest(),
+      },
       damageMet,
     });
-    this.snapshotter = new Snapshotter(options.snapshotEntries, {
+    this.snapshotter = new Snapshotter({
       ...deps,
       clusterId: place.clusterId,
       store,
-      snapshotBytes: options.snapshotBytes,
-      hasSpace: () => hasSpace() && !this.#isReplaced,
+      isUsed: () => this.backups.isHolding || Number.isFinite(this.snapshotSenders.keepAfter()),
     });
     this.backups = new Backups({ ...deps, hasSpace, snapshotter: this.snapshotter });
-    const wantSnapshot = (): void => this.snapshotter.want(() => {});
+    this.checkpointer = this.#makeCheckpointer(options);
+    const wantCheckpoint = (): void => this.checkpointer.want();
     const validateSnapshot = (): void => store.validateNewest();
-    this.scrub = new ScrubReport({ ...deps, wantSnapshot, validateSnapshot });
+    this.scrub = new ScrubReport({ ...deps, wantSnapshot: wantCheckpoint, validateSnapshot });
     this.scrub.start();
+    const weight = deps.machine.weigh();
+    const keptBytes = 2 * (options.segmentBytes ?? segmentBytesMaxDefault);
+    const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes };
     const keeping = {
       ...deps,
       hasSpace,
       taken: (taken: LogBase) => driver.snapshotTaken(taken),
-      keepAfter: () => this.snapshotSenders.keepAfter(),
+      stateBytes: () => weight.now.total,
+      keepAfter: () => Math.min(this.snapshotSenders.keepAfter(), this.snapshotter.keepAfter),
       isHeld: () => this.backups.isHolding,
       compacted: () => this.#cleaner.wake(),
     };
     this.#cleaner = new SegmentCleaner({ ...keeping, damageMet });
     this.#compactor =
-      laggardBytesMax === null
-        ? null
-        : new Compactor({ tickMillis, laggardBytesMax }, base, keeping);
+      laggardBytesMax === null ? null : new Compactor({ ...kept, laggardBytesMax }, base, keeping);
     this.receiver = new SnapshotReceiver({
       ...deps,
       send: (peer, frame) => deps.transport.send(peer, 'snapshot', [frame]),
@@ -132,7 +151,42 @@ export class MemberSnapshots {
     });
   }
 
+  #makeCheckpointer({
+    checkpoints,
+    snapshotEntries: entries,
+  }: MemberSnapshotsOptions): Checkpointer {
+    const { place, rows, store, applier } = this.#deps;
+    const options = { ...checkpointDefaults, ...checkpoints, entries };
+    return new Checkpointer(options, {
+      ...this.#deps,
+      clusterId: place.clusterId,
+      store: rows,
+      wal: store,
+      isBetweenEntries: () => applier.isBetweenEntries,
+      written: (base) => {
+        this.#compactor?.checkpointed(base);
+        applier.wake();
+      },
+    });
+  }
+
+  /** A count that grows while a follower's snapshot is written or sent; 0: it needs none. */
+  progressOf(member: MemberId): number {
+    const sentBytes = this.snapshotSenders.snapshotBytes(member);
+    return sentBytes === 0 ? 0 : sentBytes + this.snapshotter.writtenBytes;
+  }
+
+  /** Opens a snapshot from which the log continues, and first writes one if there is none. */
+  #openForFollower(done: Parameters<SnapshotStore['openNewest']>[0]): void {
+    const { snapshots, core } = this.#deps;
+    this.snapshotter.want((message) => {
+      if (message === null) snapshots.openNewest(done);
+      else done({ code: 'NOT_WRITTEN', message }, null);
+    }, core.status().baseIndex);
+  }
+
   ticked(): void {
+    this.checkpointer.poll();
     this.snapshotter.ticked();
     this.#compactor?.ticked();
     this.snapshotSenders.ticked();
@@ -163,9 +217,9 @@ export class MemberSnapshots {
     this.snapshotSenders.stop();
   }
 
-  /** Stops writing snapshots, maybe after a last one. No entry may be applied any more. */
+  /** Stops writing, maybe after a last checkpoint. No entry may be applied any more. */
   close(done: () => void): void {
-    this.snapshotter.stop(done);
+    this.snapshotter.stop(() => this.checkpointer.close(done));
   }
 
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else
@@ -196,7 +250,6 @@ export class MemberSnapshots {
     // The log may have reached that index meanwhile, and a full disk could not open it again. The
     // complete snapshot stays on disk, and is offered once more.
     if (this.#has(base) || this.#deps.shortage() !== null) return this.receiver.installed();
-    this.#isReplaced = true;
     this.#deps.install(base);
   }
 

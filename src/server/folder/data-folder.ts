@@ -9,7 +9,8 @@
  *   bootstrap.json   what this server has signed to create a cluster with others
  *   peers.json       last known addresses of the others (a cache)
  *   log/             the write-ahead log
- *   snapshots/       states of the machine at entries of that log
+ *   store/           the state of the machine at an entry of that log
+ *   snapshots/       a snapshot that is being sent, or loaded into a new store
  *   incoming/        a snapshot that another server is sending
  */
 
@@ -52,7 +53,7 @@ import { asideName, setLogAside } from './log-aside.js';
 import { PreparedLog, removePrepared } from './prepared-log.js';
 import { refuseRanTwice } from './ran-twice.js';
 import { segmentBytesFor } from './segment-bytes.js';
-import { newHash, removeSnapshots, withoutSnapshots, withSnapshots } from './snapshots.js';
+import { newHash, removeState, withState } from './snapshots.js';
 
 /** The folder and its expected owner. */
 export interface FolderOptions {
@@ -208,7 +209,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   }
 
   /**
-   * Opens the log of a member, and reads its newest snapshot.
+   * Opens the log of a member, and its store.
    * @throws QuorateError when it is damaged, missing, or of another server.
    */
   openLog(place: Membership): Promise<OpenedLog> {
@@ -241,7 +242,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
           `folder, or --id ${name}`,
       );
     }
-    return this.#readOver(await withSnapshots(path, place.clusterId, opened, this.#deps.log));
+    return this.#readOver(await withState(path, place.clusterId, opened, this.#deps.log));
   }
 
   keepIdentity(done: Done): void {
@@ -276,19 +277,18 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     };
     const create = (prepared: string | null): void => {
       createWal(options, base, { ...this.#walDeps(), prepared }, (error, opened) => {
-        const whole = opened === null ? null : withoutSnapshots(path, opened, log);
-        done(error, whole === null ? null : this.#readOver(whole));
+        if (opened === null) return done(error, null);
+        withState(path, place.clusterId, opened, log).then(
+          (whole) => process.nextTick(done, null, this.#readOver(whole)),
+          (failure) => process.nextTick(done, diskErrorOf(failure), null),
+        );
       });
     };
     // A log without a membership in the identity is left over from an interrupted attempt to join.
     // Nothing in it was ever acknowledged.
-    removeSnapshots(path, (error) => {
-      if (error !== null) return failed(error);
-      fs.rm(options.directory, { recursive: true, force: true }, (fault) => {
-        if (fault !== null) failed(fault);
-        else this.#prepared.take(create);
-      });
-    });
+    removeState(path)
+      .then(() => fs.promises.rm(options.directory, { recursive: true, force: true }))
+      .then(() => this.#prepared.take(create), failed);
   }
 
   openIncoming(

@@ -8,7 +8,7 @@
 
 import type { Log } from '../../base/log.js';
 import type { Membership } from '../../raft/types.js';
-import type { OpenedLog } from '../../replica/data-folder.js';
+import { closeOpened, type OpenedLog } from '../../replica/data-folder.js';
 import type { ReplicaOptions } from '../../replica/replica.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { ServerConfig } from '../config.js';
@@ -121,6 +121,6 @@ export class RestoredDirectory {
   async #closeLog(): Promise<void> {
     const opened = this.#opened;
     this.#opened = null;
-    if (opened !== null) await new Promise<void>((closed) => opened.store.close(closed));
+    if (opened !== null) await new Promise<void>((closed) => closeOpened(opened, closed));
   }
 }

@@ -1,15 +1,18 @@
 /**
- * The snapshots of a data folder: their files, and the machine restored from the newest good one.
- * They belong to one log: a new log begins without snapshots.
+ * The state in a data directory: its store, and the files of snapshots that are being transferred.
+ * Both belong to one log: a new log begins without them.
  */
 
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { Log } from '../../base/log.js';
-import type { Machine } from '../../machine/machine.js';
 import { machineVersions } from '../../machine/versions.js';
-import { restoreMachine } from '../../replica/consensus/restore.js';
+import {
+  type OpenedState,
+  openState,
+  type StoreDirectory,
+} from '../../replica/checkpoints/open-state.js';
 import type { OpenedLog } from '../../replica/data-folder.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { ProgressLog } from '../../storage/disk/progress-log.js';
@@ -17,50 +20,74 @@ import type { OpenedWal } from '../../storage/log/open-wal.js';
 import { incomingFolder } from '../../storage/snapshots/incoming-files.js';
 import { SnapshotFiles, snapshotsFolder } from '../../storage/snapshots/snapshot-files.js';
 import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
+import { openStore } from '../../storage/store/lmdb-store.js';
+import { storeError } from '../../storage/store/store-error.js';
 import { nodeClock } from '../../transport/api/node-clock.js';
 import { promised } from './disk-faults.js';
+import { syncFolder } from './log-aside.js';
+
+/** Name of the store's directory within the data directory. */
+export const storeName = 'store';
 
 /** Starts a SHA-256 hash. */
 export const newHash: NewHash = () => createHash('sha256');
 
 /**
- * Adds to an opened log its snapshots, and the machine restored from the newest good one.
- * @throws QuorateError when the log needs a snapshot, and there is no good one.
+ * Adds its state to an opened log. After an error the log is closed.
+ * @throws QuorateError when neither the store, a snapshot nor the log gives the state.
  */
-export async function withSnapshots(
-  dataFolder: string,
+export async function withState(
+  data: string,
   clusterId: string,
   opened: OpenedWal,
   log: Log,
 ): Promise<OpenedLog> {
-  const store = snapshotFiles(dataFolder, log);
+  const snapshots = new SnapshotFiles(data, {
+    disk: new NodeDisk(),
+    checksum: crc32,
+    newHash,
+    log,
+  });
   const { recovered } = opened;
   const { newest: newestVersion } = machineVersions;
   const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });
   const moved = (index: number, bytes: number): void => reading.moved({ index, bytes });
-  const machine = await promised<Machine | null>((done) => {
-    restoreMachine({ clusterId, recovered, snapshots: store, newestVersion, log, moved }, done);
-  });
-  return { ...opened, snapshots: { store, machine } };
+  const directory = storeDirectory(data);
+  const sources = { clusterId, recovered, snapshots, directory, newestVersion, log, moved };
+  try {
+    const state = await promised<OpenedState>((done) => openState(sources, done));
+    return { ...opened, snapshots, state };
+  } catch (error) {
+    await new Promise<void>((closed) => opened.store.close(closed));
+    throw error;
+  }
 }
 
-/** Adds to a new log its snapshots, of which there are none yet. */
-export function withoutSnapshots(dataFolder: string, opened: OpenedWal, log: Log): OpenedLog {
-  return { ...opened, snapshots: { store: snapshotFiles(dataFolder, log), machine: null } };
+/** Removes the state of a log that will be replaced, and incoming snapshots. A power cut may bring
+ * some of it back; that is harmless, since it is checked against the log. */
+export async function removeState(data: string): Promise<void> {
+  for (const name of [storeName, snapshotsFolder, incomingFolder]) {
+    await fs.promises.rm(`${data}/${name}`, { recursive: true, force: true });
+  }
 }
 
-/** Removes the snapshots of a log that will be replaced, and incoming ones. A power cut may bring
- * some back; that is harmless, since each one is checked against the log. */
-export function removeSnapshots(
-  dataFolder: string,
-  done: (error: NodeJS.ErrnoException | null) => void,
-): void {
-  fs.rm(`${dataFolder}/${snapshotsFolder}`, { recursive: true, force: true }, (error) => {
-    if (error !== null) done(error);
-    else fs.rm(`${dataFolder}/${incomingFolder}`, { recursive: true, force: true }, done);
-  });
-}
-
-function snapshotFiles(dataFolder: string, log: Log): SnapshotFiles {
-  return new SnapshotFiles(dataFolder, { disk: new NodeDisk(), checksum: crc32, newHash, log });
+function storeDirectory(data: string): StoreDirectory {
+  const path = `${data}/${storeName}`;
+  const open = async () => {
+    fs.mkdirSync(path, { recursive: true, mode: 0o700 });
+    syncFolder(data);
+    return await openStore(path);
+  };
+  return {
+    // The callbacks run outside the promise, so that what they throw is an ordinary exception.
+    open: (done) => {
+      open().then(
+        (store) => process.nextTick(done, null, store),
+        (error) => process.nextTick(done, storeError(error), null),
+      );
+    },
+    remove: (done) => {
+      fs.rm(path, { recursive: true, force: true }, (error) => done(error && storeError(error)));
+    },
+  };
 }

@@ -12,10 +12,11 @@ import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { QuorateError } from '../../base/errors.js';
 import { silentLog } from '../../base/log.js';
-import { Machine } from '../../machine/machine.js';
+import type { Machine } from '../../machine/machine.js';
 import { machineVersions } from '../../machine/versions.js';
 import type { Membership } from '../../raft/types.js';
 import { Applier } from '../../replica/consensus/applier.js';
+import { closeOpened, type OpenedLog } from '../../replica/data-folder.js';
 import { type TransferPart, TransferReader } from '../../replica/snapshot/transfer-reader.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
@@ -35,7 +36,7 @@ import {
 } from '../../wire/peer/transfer-position.js';
 import { promised } from '../folder/disk-faults.js';
 import { lockDataFolder } from '../folder/folder-access.js';
-import { newHash, withSnapshots } from '../folder/snapshots.js';
+import { newHash, withState } from '../folder/snapshots.js';
 import { programVersion } from '../program-version.js';
 import { type BackupSummary, type Reported, saveBackup, wait } from './backup.js';
 
@@ -80,9 +81,10 @@ async function saveMember(
   await wait((done) => settleLog(disk, data, clusterId, done));
   const options = { directory: `${data}/log`, clusterId, memberId, waitsForDiskSpace: false };
   const deps = { disk, checksum: crc32, clock: nodeClock, log: silentLog, onFatal: () => {} };
-  const opened = await promised<OpenedWal>((done) => openWal(options, deps, done));
+  const log = await promised<OpenedWal>((done) => openWal(options, deps, done));
+  const opened = await withState(data, clusterId, log, silentLog);
   try {
-    const machine = await wholeMachine(data, clusterId, opened);
+    const machine = await wholeMachine(opened);
     const server = machine.memberNames().get(memberId) ?? `member ${memberId}`;
     const source = await stateOf(machine, clusterId, file);
     try {
@@ -95,19 +97,15 @@ async function saveMember(
       source.close();
     }
   } finally {
-    await new Promise<void>((closed) => opened.store.close(closed));
+    await new Promise<void>((closed) => closeOpened(opened, closed));
   }
 }
 
-/** The state after the last entry of the log. */
-export async function wholeMachine(
-  data: string,
-  clusterId: string,
-  opened: OpenedWal,
-): Promise<Machine> {
-  const { snapshots } = await withSnapshots(data, clusterId, opened, silentLog);
-  const { base, lastIndex } = opened.recovered;
-  const machine = snapshots?.machine ?? new Machine(base);
+/** The state after the last entry of the log. The entries after the checkpoint may not be
+ * committed, so their changes stay in memory. */
+export async function wholeMachine(opened: OpenedLog): Promise<Machine> {
+  const { machine } = opened.state;
+  const { lastIndex } = opened.recovered;
   if (machine.appliedIndex >= lastIndex) return machine;
   await new Promise<void>((resolve, reject) => {
     const applier = new Applier({

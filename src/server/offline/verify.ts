@@ -2,8 +2,8 @@
  * Verifies the data folder of a stopped server: reads everything that matters and reports what is
  * wrong. Operators use it before a start, and for copies that are never started. The modules of
  * storage/ check each file. This one checks that the files fit together: the log belongs to the
- * identity, each snapshot belongs to the log, and a log without its beginning has a snapshot that
- * covers it.
+ * identity, each snapshot belongs to the log, and a log without its beginning has a checkpoint or a
+ * snapshot that covers it.
  *
  * Invariant: it changes nothing except the lock, which it holds meanwhile.
  */
@@ -13,7 +13,8 @@ import { crc32 } from 'node:zlib';
 import { QuorateError } from '../../base/errors.js';
 import { machineVersions } from '../../machine/versions.js';
 import type { Index, LogBase, Membership } from '../../raft/types.js';
-import { machineSink, misfit } from '../../replica/consensus/restore.js';
+import { machineIn } from '../../replica/checkpoints/open-state.js';
+import { misfit } from '../../replica/consensus/restore.js';
 import type { CheckedFolder } from '../../storage/disk/checked-file.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
@@ -31,11 +32,15 @@ import {
 } from '../../storage/offline/log-check.js';
 import { rescuedLogName } from '../../storage/offline/rescue.js';
 import { listSnapshots, snapshotsFolder } from '../../storage/snapshots/snapshot-files.js';
+import { countingSink } from '../../storage/snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
+import { openStore } from '../../storage/store/lmdb-store.js';
+import { storeError } from '../../storage/store/store-error.js';
+import { verifyStore } from '../../storage/store/verifier.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { promised } from '../folder/disk-faults.js';
 import { lockDataFolder } from '../folder/folder-access.js';
-import { newHash } from '../folder/snapshots.js';
+import { newHash, storeName } from '../folder/snapshots.js';
 
 export type { Finding } from '../../storage/offline/log-check.js';
 
@@ -102,6 +107,7 @@ class Verification implements CheckListener {
     this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsFolder}`);
     const log = await this.#log(directory, place);
     const snapshots = await this.#snapshots(log, place);
+    if (log !== null && place !== null) await this.#store(log, place, snapshots > 0);
     const base = log?.image.base ?? null;
     return {
       isWhole: this.#isWhole,
@@ -192,7 +198,7 @@ class Verification implements CheckListener {
     const deps = { ...this.#folder, newHash };
     const admit = (header: SnapshotHeader, index: Index): SnapshotSink | string => {
       if (header.base.index !== index) return `it is of entry ${header.base.index}`;
-      return validate(header) ?? machineSink(header, () => {});
+      return validate(header) ?? countingSink;
     };
     return new Promise((resolve, reject) => {
       listSnapshots(this.#path, deps, admit, (error, listed) => {
@@ -203,7 +209,6 @@ class Verification implements CheckListener {
           if ('read' in each) good += 1;
           else this.#badSnapshot(each.file, each.fault);
         }
-        if (log !== null && good === 0) this.#noSnapshot(log);
         resolve(good);
       });
     });
@@ -216,18 +221,48 @@ class Verification implements CheckListener {
     this.found({ type, file, offset: null, entries: null, reason, todo });
   }
 
-  /** A log without its beginning needs a snapshot. */
-  #noSnapshot({ image, manifest }: CheckedLog): void {
-    const index = image.base?.index ?? 0;
-    if (manifest === null || index === manifest.origin.index) return;
-    const reason = `there is no good one of entry ${index}, where the log begins, or later`;
-    this.#whole('damage', snapshotsFolder, reason, identityAdvice);
+  /** A log without its beginning needs a checkpoint or a snapshot. */
+  async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
+    const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId);
+    if (error === null) return;
+    const { manifest, image } = log;
+    const isReplaceable =
+      hasSnapshot || manifest === null || image.base?.index === manifest.origin.index;
+    if (isReplaceable && (error.code === 'ENOENT' || error.code === 'NOT_ADMITTED')) return;
+    const todo = isReplaceable
+      ? 'delete that directory: the next start builds it again'
+      : 'let this server repair itself from the other members, or restore a backup if there are none';
+    this.#whole('damage', storeName, error.message, todo);
   }
 
   #whole(type: Finding['type'], name: string, reason: string, todo: string): void {
     const file = `${this.#path}/${name}`;
     this.found({ type, file, offset: null, entries: null, reason, todo });
   }
+}
+
+/** Returns why a store is damaged or does not belong to this log; null: it is good. */
+async function validateStore(
+  directory: string,
+  { image }: CheckedLog,
+  clusterId: string,
+): Promise<DiskError | null> {
+  if (!fs.existsSync(directory)) return { code: 'ENOENT', message: 'it is missing' };
+  // In a child process, because a damaged page may crash the engine.
+  const error = await verifyStore(directory);
+  if (error !== null) return error;
+  const store = await openStore(directory, { readOnly: true }).catch(storeError);
+  if ('code' in store) return store;
+  const { termRuns, configurations, index } = image;
+  const recovered = {
+    base: image.base as LogBase,
+    termRuns,
+    configurations,
+    lastIndex: index.lastIndex,
+  };
+  const found = machineIn(store, { clusterId, recovered, newestVersion: machineVersions.newest });
+  await new Promise<void>((closed) => store.close(closed));
+  return 'code' in found ? found : null;
 }
 
 /** Returns why a snapshot does not belong to this log; null: it does. */

@@ -69,13 +69,8 @@ const identityName = 'identity.json';
 const bootstrapName = 'bootstrap.json';
 const peersName = 'peers.json';
 const format = 1;
-/** Format with `former`, which older versions must not ignore: they would create a cluster. */
-const formatWithFormer = 2;
-/** Format with `fault`, which older versions must not ignore: they would use the folder. */
-const formatWithFault = 3;
-/** Format with `restored`, which older versions must not ignore: they would keep it while they
- * accept writes. */
-const formatWithRestored = 4;
+/** Directories with a lower format of the identity have snapshots in place of a store. */
+const identityFormat = 5;
 
 /** Longest text in these files, bytes, and most peers that are kept. */
 const textBytesMax = 4096;
@@ -83,22 +78,27 @@ const peersMax = 1024;
 
 /**
  * Reads the identity; null when the folder has none yet.
- * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
+ * Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, or the disk's own.
  */
 export function loadIdentity(folder: CheckedFolder, done: CheckedDone<Identity>): void {
-  readSettled(folder, identityName, formatWithRestored, identityFrom, done);
+  let isOld = false;
+  const parse = (fields: JsonFields): Identity => {
+    isOld = fields.counter('format') < identityFormat;
+    return identityFrom(fields);
+  };
+  readSettled(folder, identityName, identityFormat, parse, (error, identity) => {
+    if (!isOld) return done(error, identity);
+    const message =
+      `${folder.directory} was written by an older version, and was not changed: use that ` +
+      'version, or start with an empty data directory';
+    done({ code: 'OLDER_FORMAT', message }, null);
+  });
 }
 
 /** Writes the identity; the directory must exist. On disk when done. */
 export function saveIdentity(folder: CheckedFolder, identity: Identity, done: Done): void {
   const fields = { ...identity, privateKey: toHex(identity.privateKey) };
-  writeChecked(folder, identityName, { format: formatOf(identity), ...fields }, done);
-}
-
-function formatOf({ former, fault, restored }: Identity): number {
-  if (restored !== undefined) return formatWithRestored;
-  if (fault !== undefined) return formatWithFault;
-  return former === undefined ? format : formatWithFormer;
+  writeChecked(folder, identityName, { format: identityFormat, ...fields }, done);
 }
 
 /**

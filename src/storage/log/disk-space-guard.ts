@@ -80,6 +80,8 @@ export class DiskSpaceGuard {
   #isStuck = false;
   /** The reserve is becoming the next segment. */
   #isReserveGiven = false;
+  /** The store waits for space. */
+  #isStoreShort = false;
   #isAsking = false;
   #isStopped = false;
 
@@ -149,6 +151,15 @@ export class DiskSpaceGuard {
       this.#lookLater();
       this.#reserveSpent();
     });
+  }
+
+  /** See `LogStore.reportShortage`. */
+  reportShortage(error: DiskError | null): void {
+    if (this.#isStopped) return;
+    this.#isStoreShort = error !== null;
+    if (error === null) return this.#lookLater();
+    this.#begin(error);
+    this.freeSpace(() => {});
   }
 
   /** Stops all further tries. */
@@ -260,6 +271,8 @@ export class DiskSpaceGuard {
     if (this.#isStopped || this.#isAsking || this.#again !== null || this.#fault !== null) return;
     // When this is done, `#refill` is called again.
     if (this.#spare.state === 'preparing' || this.#reserve.state === 'busy') return;
+    // Free space goes to the store first, unless the log waits for it.
+    if (this.#isStoreShort && this.#taker === null) return this.#lookLater();
     const wantsSpare = this.#shortage !== null && this.#spare.state === 'none';
     const wantsReserve = this.#reserve.state === 'none';
     if (!wantsSpare && !wantsReserve) return this.#end();

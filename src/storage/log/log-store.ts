@@ -198,6 +198,9 @@ export interface LogStore {
   readonly archive: Archive;
   /** Sets the watcher of shortages, called at once if there is one, and with null at its end. */
   watchSpace(watcher: (shortage: Shortage | null) => void): void;
+  /** The store has found no space on this disk, or has found some again (null). The shortage lasts
+   * at least until then, and the store gets the space of the reserve. */
+  reportShortage(error: DiskError | null): void;
   /** The free share of the current segment, 0 … 1; 0 while a write waits for space.
    * @param entries number of entries of average length to subtract first. */
   segmentLeft(entries: number): number;

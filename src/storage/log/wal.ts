@@ -208,6 +208,10 @@ export class Wal implements LogStore {
     this.#space.watch(watcher);
   }
 
+  reportShortage(error: DiskError | null): void {
+    this.#space.reportShortage(error);
+  }
+
   segmentLeft(entries: number): number {
     if (this.#space.isStuck) return 0;
     const { firstIndex, lastIndex } = this.#index;

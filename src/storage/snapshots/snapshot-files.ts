@@ -1,11 +1,9 @@
 /**
- * The snapshots of one server, as files of a directory, each named after its index. The two newest
- * are kept: if the newest is damaged, the older one and the log after it still yield the state. A
- * file skipped at the start is never used again. It is kept for investigation until a newer good
- * snapshot exists.
+ * The snapshots of one server, as files of a directory, each named after its index. One exists
+ * while it is sent to a follower or as a backup, or until it is loaded into a new store.
  *
- * Invariants: a snapshot has its name only when all of it is on disk. None is removed before a
- * newer one has its name durably.
+ * Invariants: a snapshot has its name only when all of it is on disk. A skipped one is never used
+ * again.
  */
 
 import type { Log } from '../../base/log.js';
@@ -23,9 +21,6 @@ import type {
   SnapshotWriter,
 } from './snapshot-store.js';
 import { beginSnapshot } from './snapshot-writer.js';
-
-/** Number of snapshots kept. */
-const keptMax = 2;
 
 /** Name of the snapshots' folder within the data folder. */
 export const snapshotsFolder = 'snapshots';
@@ -55,13 +50,12 @@ export class SnapshotFiles implements SnapshotStore {
   #newest: { readonly index: Index; readonly fileBytes: number } = { index: 0, fileBytes: 0 };
   /** Snapshots not known to be damaged, the newest first. */
   #kept: string[] = [];
-  /** Cluster of the newest snapshot, its base, and the base of the one before it. */
+  /** Cluster of the newest snapshot. */
   #clusterId = '';
-  #newestBase: LogBase | null = null;
-  #covered: LogBase | null = null;
   /** Skipped snapshots, to be removed when there is a newer one. */
   #passedOver: string[] = [];
-  isOneWanted = false;
+  /** Before the first `clear`, no transfer has begun. */
+  #isOpening = true;
 
   /** @param parent the data folder; the snapshots are in `snapshots` there. */
   constructor(parent: string, deps: SnapshotFilesDeps) {
@@ -74,29 +68,25 @@ export class SnapshotFiles implements SnapshotStore {
     return this.#newest;
   }
 
-  get covered(): LogBase | null {
-    return this.#covered;
+  hasAny(done: (hasAny: boolean) => void): void {
+    this.#deps.disk.list(this.#directory, (_error, names) => {
+      done(names.some((name) => snapshotIndexOf(name) !== null));
+    });
   }
 
-  validateCovered(): void {
-    if (this.#covered !== null) return;
-    this.#validate(1, (base) => {
-      this.#covered = base;
+  clear(upTo: Index, done: () => void): void {
+    const isOpening = this.#isOpening;
+    this.#isOpening = false;
+    this.#newest = { index: 0, fileBytes: 0 };
+    this.#kept = [];
+    this.#passedOver = [];
+    this.#deps.disk.list(this.#directory, (_error, names) => {
+      this.#remove(names, () => this.#dropIncoming(isOpening, done, upTo));
     });
   }
 
   validateNewest(): void {
-    this.#validate(0, (base) => {
-      if (base !== null) return;
-      // Only the snapshot before it is left: the log must be kept from there on.
-      this.#newestBase = this.#covered;
-      this.isOneWanted = true;
-    });
-  }
-
-  /** Reads a kept snapshot to its end, and skips it from now on if it is damaged. */
-  #validate(place: 0 | 1, reported: (good: LogBase | null) => void): void {
-    const name = this.#kept[place];
+    const [name] = this.#kept;
     if (name === undefined) return;
     const admit = ({ clusterId, base }: SnapshotHeader): SnapshotSink | string => {
       const isNext = clusterId === this.#clusterId && base.index === snapshotIndexOf(name);
@@ -104,9 +94,9 @@ export class SnapshotFiles implements SnapshotStore {
     };
     readSnapshot(`${this.#directory}/${name}`, this.#deps, admit, (error, read) => {
       // A newer one may have replaced it in the meantime.
-      if (this.#kept[place] !== name) return;
-      if (read === null) this.#passOver(name, error);
-      reported(read?.header.base ?? null);
+      if (this.#kept[0] !== name || read !== null) return;
+      this.#passOver(name, error);
+      this.#newest = { index: 0, fileBytes: 0 };
     });
   }
 
@@ -169,7 +159,6 @@ export class SnapshotFiles implements SnapshotStore {
     readSnapshot(path, this.#deps, byName, (error, read) => {
       if (read !== null) {
         this.#newest = { index: read.header.base.index, fileBytes: read.fileBytes };
-        this.#newestBase = read.header.base;
         this.#clusterId = read.header.clusterId;
         this.#kept = [...names];
         return this.#dropIncoming(true, () => done(read.header));
@@ -192,21 +181,16 @@ export class SnapshotFiles implements SnapshotStore {
     const { index } = base;
     const name = snapshotName(index);
     this.#newest = { index, fileBytes };
-    this.#covered = this.#newestBase;
-    this.#newestBase = base;
-    this.isOneWanted = false;
-    const all = [name, ...this.#kept];
-    const passedOver = this.#passedOver.filter((each) => each !== name);
-    this.#kept = all.slice(0, keptMax);
+    const older = [...this.#kept, ...this.#passedOver].filter((each) => each !== name);
+    this.#kept = [name];
     this.#passedOver = [];
-    this.#remove([...all.slice(keptMax), ...passedOver], () => this.#dropIncoming(false, then));
+    this.#remove(older, () => this.#dropIncoming(false, then));
   }
 
   /** Deletes an incoming snapshot that is not newer than this server's own. */
-  #dropIncoming(isOpening: boolean, done: () => void): void {
+  #dropIncoming(isOpening: boolean, done: () => void, upTo = this.#newest.index): void {
     const { disk, checksum } = this.#deps;
     const folder = { disk, checksum, directory: this.#parent };
-    const { index: upTo } = this.#newest;
     dropIncoming(folder, `${this.#parent}/log`, { upTo, isOpening }, done);
   }
 

@@ -339,7 +339,9 @@ class SnapshotReading extends FrameReading<ReadSnapshot> {
       this.#bytes += payload.length;
       this.#rows += this.#sink?.chunk(payload) ?? 0;
     }
-    return () => this.frame();
+    const drain = this.#sink?.drain;
+    if (drain === undefined) return () => this.frame();
+    return () => drain((error) => (error === null ? this.frame() : this.failed(error)));
   }
 
   #end(head: Uint8Array, payload: Uint8Array): Next {

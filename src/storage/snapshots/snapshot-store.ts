@@ -3,7 +3,7 @@
  * `Disk`. Chunks are only bytes here; wire/ and machine/ define their content.
  */
 
-import type { Entry, Index, LogBase } from '../../raft/types.js';
+import type { Entry, Index } from '../../raft/types.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { DiskError, Done } from '../disk/disk.js';
 
@@ -13,7 +13,7 @@ export interface SnapshotWriter {
   add(chunk: Uint8Array, rows: number, done: Done): void;
   /**
    * Ends the snapshot. After `done` without an error it is on disk under its name, and all older
-   * ones but one are removed. Only for a state whose last entry is on disk in this server's log.
+   * ones are removed. Only for a state whose last entry is on disk in this server's log.
    */
   finish(done: (error: DiskError | null, fileBytes: number) => void): void;
   /** Deletes the unfinished snapshot. Errors are only logged. */
@@ -24,6 +24,8 @@ export interface SnapshotWriter {
 export interface SnapshotSink {
   /** Processes the next chunk; its CRC is correct. @returns its rows. @throws WireError */
   chunk(bytes: Uint8Array): number;
+  /** Called before the next chunk is read, which waits for `done`. @default it never waits */
+  readonly drain?: (done: Done) => void;
   /** Called after all chunks of a good file. @throws WireError when they are not a whole state. */
   end(): void;
 }
@@ -74,12 +76,12 @@ export interface IncomingSnapshot {
   close(): void;
 }
 
-/** The snapshots of one server. */
+/** The snapshots of one server. They exist only while they are transferred or loaded. */
 export interface SnapshotStore {
   /**
    * Removes unfinished files of a crash, then reads snapshots, the newest first, until one is good.
    * One that is damaged or not admitted is skipped and logged. `loaded` is the header of the good
-   * one, or null. It is never an error that none is good, because the log still has everything.
+   * one, or null.
    * @param admit checks a header before the rest is read. Returns the receiver of the chunks, or
    * the reason not to use this snapshot, one line.
    */
@@ -99,15 +101,12 @@ export interface SnapshotStore {
   openNewest(done: (error: DiskError | null, source: SnapshotSource | null) => void): void;
   /** Index and length of the newest good snapshot; zeros when there is none. Valid after `load`. */
   readonly newest: { readonly index: Index; readonly fileBytes: number };
-  /** Base of the snapshot before the newest, if known to be good. The log may be deleted only up to
-   * here, because this server starts from here if the newest one is damaged. */
-  readonly covered: LogBase | null;
-  /** Reads the snapshot before the newest to its end, in the background, unless this run has
-   * already found it good. */
-  validateCovered(): void;
+  /** Whether there is a file of a snapshot, good or not. */
+  hasAny(done: (hasAny: boolean) => void): void;
+  /** Removes all snapshots, and an incoming one that does not go beyond `upTo`. None may be begun
+   * before `done`. */
+  clear(upTo: Index, done: () => void): void;
   /** Reads the newest snapshot to its end, in the background, after a report that it is damaged. If
-   * it is, it is skipped and `isOneWanted` becomes true. */
+   * it is, it is skipped. */
   validateNewest(): void;
-  /** True when a snapshot was found damaged since the last was written. Another one is then due. */
-  readonly isOneWanted: boolean;
 }

@@ -1,0 +1,117 @@
+/**
+ * A checkpoint: the state of a machine between two entries, as one batch of its store. The batch
+ * has the changed rows, the parts of the state that live on the heap, and a header.
+ *
+ *   C number   a chunk of the heap parts' rows (wire/log/state-codec.ts)
+ *   D          a digest of these chunks, so that a missing or an old one is noticed
+ *   H          cluster, last entry, time and version (wire/log/snapshot-codec.ts)
+ *
+ * Invariant: a store with a header holds exactly the state at that entry.
+ */
+
+import type { ReadableStore } from '../../base/store.js';
+import { type RowChanges, type RowReader, StoreDamageError } from '../../base/store.js';
+import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
+import type { Machine } from '../../machine/machine.js';
+import { MachineRestoring } from '../../machine/restoring.js';
+import { StateDigest } from '../../machine/snapshot/state-digest.js';
+import { type RowBatch, Rows, rowsIn } from '../../machine/store/rows.js';
+import { numberKey, withPrefix } from '../../machine/store/tables.js';
+import {
+  decodeSnapshotHeader,
+  encodeSnapshotHeader,
+  type SnapshotHeader,
+} from '../../wire/log/snapshot-codec.js';
+import { decodeRows, StateChunks } from '../../wire/log/state-codec.js';
+
+const chunkPrefix = 'C';
+const digestKey = 'D';
+const headerKey = 'H';
+
+/** A checkpoint that is not written yet. Its machine may go on meanwhile. */
+export class Checkpoint {
+  readonly header: SnapshotHeader;
+  /** Length of the heap parts that are encoded so far, bytes. */
+  heapBytes = 0;
+  readonly #store: RowReader;
+  readonly #batch: RowBatch;
+  readonly #chunks: StateChunks;
+  readonly #release: () => void;
+  readonly #digest = new StateDigest();
+  readonly #changes: (readonly [string, Uint8Array | null])[] = [];
+  #count = 0;
+
+  /** @param store that of the machine. It must have all earlier checkpoints. */
+  constructor(clusterId: string, machine: Machine, store: RowReader) {
+    const { base, timeMillis, version, rows, done, batch } = machine.takeCheckpoint();
+    this.header = { clusterId, base, timeMillis, version };
+    this.#store = store;
+    this.#batch = batch;
+    this.#chunks = new StateChunks(rows);
+    this.#release = done;
+  }
+
+  /** Encodes one chunk, in about a millisecond. @returns false once all are encoded */
+  encodeNext(): boolean {
+    const chunk = this.#chunks.next();
+    const key = chunkPrefix + numberKey(this.#count);
+    if (chunk === null) {
+      this.#finish(key);
+      return false;
+    }
+    this.#count += 1;
+    this.heapBytes += chunk.length;
+    this.#digest.bytes(chunk);
+    if (!isEqual(this.#store.get(key), chunk)) this.#changes.push([key, chunk]);
+    return true;
+  }
+
+  /** The batch, once it is encoded. */
+  get changes(): RowChanges {
+    const [own, rows] = [this.#changes, this.#batch.changes];
+    return {
+      *[Symbol.iterator]() {
+        yield* own;
+        yield* rows;
+      },
+    };
+  }
+
+  /** Call it when the store has the batch. */
+  written(): void {
+    this.#batch.written();
+  }
+
+  /** @param unused the first key that has no chunk */
+  #finish(unused: string): void {
+    this.#release();
+    const rest = { ...withPrefix(chunkPrefix), from: unused };
+    for (const [key] of rowsIn(this.#store, rest)) this.#changes.push([key, null]);
+    this.#changes.push([digestKey, utf8Bytes(this.#digest.hex())]);
+    this.#changes.push([headerKey, encodeSnapshotHeader(this.header)]);
+  }
+}
+
+/** The header of a store's checkpoint; null: it has none. @throws StoreDamageError, WireError */
+export function checkpointHeader(store: RowReader): SnapshotHeader | null {
+  const bytes = store.get(headerKey);
+  return bytes === null ? null : decodeSnapshotHeader(bytes);
+}
+
+/** Builds the machine of a checkpoint. @throws StoreDamageError, WireError, StateRowError */
+export function restoreCheckpoint(header: SnapshotHeader, store: ReadableStore): Machine {
+  const restoring = new MachineRestoring(header, new Rows(store));
+  const digest = new StateDigest();
+  for (const [, chunk] of rowsIn(store, withPrefix(chunkPrefix))) {
+    digest.bytes(chunk);
+    decodeRows(chunk, (row) => restoring.take(row));
+  }
+  if (decodeUtf8(store.get(digestKey) ?? new Uint8Array()) !== digest.hex()) {
+    throw new StoreDamageError('the chunks of the checkpoint do not match their digest');
+  }
+  return restoring.finish();
+}
+
+function isEqual(stored: Uint8Array | null, chunk: Uint8Array): boolean {
+  return stored?.length === chunk.length && stored.every((byte, i) => byte === chunk[i]);
+}

@@ -1,0 +1,225 @@
+/**
+ * Writes the checkpoints of a member while it applies entries, and lets the machine sweep. One is
+ * due when enough rows have changed, when a start would have too much log to apply, when the log
+ * has been idle for a while, and at a stop. The heap parts are encoded one chunk in each turn.
+ *
+ * Invariants: a checkpoint is written only when its last entry is in this server's durable log. One
+ * is in progress at a time, and none is dropped while the member runs: the next one builds on it.
+ * Nothing is written after damage.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import type { StoreError } from '../../base/store.js';
+import { mebibyte } from '../../base/units.js';
+import type { Machine } from '../../machine/machine.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { Entry, Index, LogBase } from '../../raft/types.js';
+import { isOutOfSpace } from '../../storage/disk/disk.js';
+import type { LogStore } from '../../storage/log/log-store.js';
+import { Checkpoint } from './checkpoint.js';
+import type { GuardedStore } from './guarded-store.js';
+
+/** When checkpoints are due. */
+export interface CheckpointOptions {
+  /** After this many entries. */
+  readonly entries: number;
+  /** After this many bytes of entries. */
+  readonly logBytes: number;
+  /** When changed rows take this much memory, bytes. */
+  readonly overlayBytes: number;
+  /** When no entry has come for this long, milliseconds. */
+  readonly idleMillis: number;
+  /** The applier pauses while rows that the store lacks take this much memory, bytes. */
+  readonly unwrittenBytesMax: number;
+}
+
+/** With these, a start applies entries for about half a second at most. */
+export const checkpointDefaults: CheckpointOptions = {
+  entries: 50_000,
+  logBytes: 16 * mebibyte,
+  overlayBytes: 8 * mebibyte,
+  idleMillis: 10_000,
+  unwrittenBytesMax: 32 * mebibyte,
+};
+
+/** The overhead of an entry in the log, bytes. */
+const entryOverheadBytes = 32;
+
+/** The heap parts may be this many times as long as the changes that make a checkpoint due. */
+const heapShare = 4;
+
+/** How often a write is repeated on a full disk, milliseconds. */
+const retryMillis = 2000;
+
+/** Calls of `Machine.sweep` in one turn of the event loop, each of about a millisecond. */
+const sweepsPerTurn = 4;
+
+export interface CheckpointerDeps {
+  readonly clusterId: string;
+  readonly machine: Machine;
+  readonly store: GuardedStore;
+  readonly core: Pick<RaftCore, 'status'>;
+  readonly wal: Pick<LogStore, 'reportShortage'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** False while the machine prepares a long command. */
+  readonly isBetweenEntries: () => boolean;
+  /** The store has a new checkpoint, so a paused applier may go on. */
+  readonly written: (base: LogBase) => void;
+  readonly fatal: (reason: string) => void;
+}
+
+/** Writes the checkpoints of one member. */
+export class Checkpointer {
+  readonly #options: CheckpointOptions;
+  readonly #deps: CheckpointerDeps;
+  #pending: Checkpoint | null = null;
+  #phase: 'encoding' | 'waiting' | 'writing' = 'encoding';
+  /** The entry of the last checkpoint that was begun, and the length of the entries since. */
+  #index: Index;
+  #logBytes = 0;
+  #heapBytes = 0;
+  /** When `#seenIndex` was first seen as the last applied entry. */
+  #seenAt = 0;
+  #seenIndex: Index = 0;
+  /** When a write that found no space is repeated; null: the last one found enough. */
+  #retryAt: number | null = null;
+  #isSweeping = false;
+  #isWanted = false;
+  #stopped: (() => void) | null = null;
+
+  constructor(options: CheckpointOptions, deps: CheckpointerDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#index = deps.machine.appliedIndex;
+  }
+
+  /** Whether the machine may change more rows. On a full disk the limit is doubled: only commands
+   * that free space are accepted then, and they must not wait for the store. */
+  get hasRoom(): boolean {
+    const factor = this.#retryAt === null ? 1 : 2;
+    return this.#deps.machine.rows.unwrittenBytes < factor * this.#options.unwrittenBytesMax;
+  }
+
+  /** An entry was applied. */
+  applied(entry: Entry): void {
+    this.#logBytes += entryOverheadBytes + entry.data.length;
+  }
+
+  /** Makes a checkpoint due. */
+  want(): void {
+    this.#isWanted = true;
+  }
+
+  /** Call it after each slice of entries, and once a tick. */
+  poll(): void {
+    if (this.#stopped !== null || this.#deps.store.isDamaged) return;
+    if (!this.#isSweeping) this.#sweep();
+    if (this.#pending === null) {
+      if (this.#isDue()) this.#begin();
+    } else if (this.#phase === 'waiting') this.#write(this.#pending);
+  }
+
+  /** Writes a last checkpoint, if that is possible at once. No entry may be applied any more. */
+  close(done: () => void): void {
+    this.#stopped = done;
+    if (this.#pending === null) this.#next();
+    else if (this.#phase === 'waiting') this.#write(this.#pending);
+  }
+
+  #sweep(): void {
+    const { machine, clock, store, isBetweenEntries } = this.#deps;
+    this.#isSweeping = false;
+    if (this.#stopped !== null || store.isDamaged || !isBetweenEntries()) return;
+    for (let count = 0; count < sweepsPerTurn; count++) {
+      // The rest of a doubled limit belongs to entries.
+      if (machine.rows.unwrittenBytes >= this.#options.unwrittenBytesMax) return;
+      if (!machine.sweep()) return;
+    }
+    this.#isSweeping = true;
+    clock.afterTurn(() => this.#sweep());
+  }
+
+  #isDue(): boolean {
+    const { machine, clock } = this.#deps;
+    const { entries, logBytes, overlayBytes, idleMillis, unwrittenBytesMax } = this.#options;
+    const { appliedIndex, rows } = machine;
+    const now = clock.monotonicMillis();
+    if (appliedIndex !== this.#seenIndex) [this.#seenIndex, this.#seenAt] = [appliedIndex, now];
+    if (appliedIndex === this.#index && rows.overlayBytes === 0) return false;
+    if (this.#isWanted) return true;
+    if (2 * rows.overlayBytes >= unwrittenBytesMax || now - this.#seenAt >= idleMillis) return true;
+    if ((rows.overlayBytes + this.#logBytes) * heapShare < this.#heapBytes) return false;
+    const isLogLong = appliedIndex - this.#index >= entries || this.#logBytes >= logBytes;
+    return isLogLong || rows.overlayBytes >= overlayBytes;
+  }
+
+  #begin(): void {
+    const { clusterId, machine, store, clock } = this.#deps;
+    const checkpoint = new Checkpoint(clusterId, machine, store);
+    this.#pending = checkpoint;
+    this.#phase = 'encoding';
+    this.#index = machine.appliedIndex;
+    this.#logBytes = 0;
+    this.#isWanted = false;
+    clock.afterTurn(() => this.#encode(checkpoint));
+  }
+
+  #encode(checkpoint: Checkpoint): void {
+    const { clock, store } = this.#deps;
+    try {
+      if (checkpoint.encodeNext()) return clock.afterTurn(() => this.#encode(checkpoint));
+    } catch (error) {
+      // The store has reported its damage, and the member must still be able to stop.
+      if (!store.isDamaged) throw error;
+    }
+    this.#heapBytes = checkpoint.heapBytes;
+    this.#write(checkpoint);
+  }
+
+  #write(checkpoint: Checkpoint): void {
+    const { core, clock, store } = this.#deps;
+    this.#phase = 'waiting';
+    const isAhead = core.status().persisted < checkpoint.header.base.index;
+    const isEarly = clock.monotonicMillis() < (this.#retryAt ?? 0);
+    // After a stop there is no later chance, and the log has everything.
+    if (isAhead || isEarly || store.isDamaged) return this.#stopped?.();
+    this.#phase = 'writing';
+    store.write(checkpoint.changes, (error) => {
+      if (error === null) this.#written(checkpoint);
+      else this.#failed(error);
+    });
+  }
+
+  #written(checkpoint: Checkpoint): void {
+    const { wal, log, written } = this.#deps;
+    const { base } = checkpoint.header;
+    checkpoint.written();
+    this.#pending = null;
+    if (this.#retryAt !== null) wal.reportShortage(null);
+    this.#retryAt = null;
+    log.debug({ index: base.index, heapBytes: checkpoint.heapBytes }, 'checkpoint written');
+    if (this.#stopped === null) written(base);
+    this.#next();
+  }
+
+  #next(): void {
+    const { machine, store } = this.#deps;
+    if (this.#stopped === null) return this.poll();
+    if (machine.appliedIndex > this.#index && !store.isDamaged) this.#begin();
+    else this.#stopped();
+  }
+
+  #failed(error: StoreError): void {
+    const { wal, clock, store, fatal } = this.#deps;
+    if (!isOutOfSpace(error) && !store.isDamaged) {
+      const advice = 'check the disk before you start this server again';
+      return fatal(`the store cannot be written (${error.code}): ${error.message}; ${advice}`);
+    }
+    this.#phase = 'waiting';
+    this.#retryAt = clock.monotonicMillis() + retryMillis;
+    if (this.#stopped !== null) this.#stopped();
+    else if (!store.isDamaged) wal.reportShortage(error);
+  }
+}

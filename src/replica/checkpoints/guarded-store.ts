@@ -1,0 +1,87 @@
+/**
+ * The store of a member. It reports damage where it is found, so the repair does not depend on who
+ * catches the exception: the applier, a front end or a watch.
+ *
+ * Invariant: after damage, and after `close`, no row is read any more.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import {
+  type RowChanges,
+  type RowSpan,
+  type Store,
+  StoreDamageError,
+  type StoreError,
+  type StoreView,
+  type TakeRow,
+} from '../../base/store.js';
+
+/** A store that reports its damage. */
+export class GuardedStore implements Store {
+  /** Is called once, maybe in the middle of an entry. */
+  onDamage: (reason: string) => void = () => {};
+  readonly #store: Store;
+  #damage: StoreDamageError | null = null;
+  #isClosed = false;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  get isDamaged(): boolean {
+    return this.#damage !== null;
+  }
+
+  get(key: string): Uint8Array | null {
+    return this.#read(() => this.#store.get(key));
+  }
+
+  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
+    this.#read(() => this.#store.scan(span, direction, take));
+  }
+
+  view(): StoreView {
+    const view = this.#read(() => this.#store.view());
+    return {
+      get: (key) => this.#read(() => view.get(key)),
+      scan: (span, direction, take) => this.#read(() => view.scan(span, direction, take)),
+      release: () => view.release(),
+    };
+  }
+
+  write(changes: RowChanges, done: (error: StoreError | null) => void): void {
+    this.#store.write(changes, (error) => {
+      if (error?.code === 'DAMAGED') this.#report(new StoreDamageError(error.message));
+      done(error);
+    });
+  }
+
+  close(done: () => void): void {
+    this.#isClosed = true;
+    this.#store.close(done);
+  }
+
+  #read<T>(read: () => T): T {
+    if (this.#damage !== null) throw this.#damage;
+    if (this.#isClosed) throw new StoreClosedError();
+    try {
+      return read();
+    } catch (error) {
+      if (error instanceof StoreDamageError) this.#report(error);
+      throw error;
+    }
+  }
+
+  #report(damage: StoreDamageError): void {
+    if (this.#damage !== null) return;
+    this.#damage = damage;
+    this.onDamage(damage.message);
+  }
+}
+
+/** A long read has outlived its member, which has stopped or installs a snapshot. */
+export class StoreClosedError extends QuorateError {
+  constructor() {
+    super('STOPPING', 'this server has closed its store: ask again, or ask another one');
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Opens the state that belongs to a log. Usually that is the checkpoint in the store. If the store
+ * has none that fits, a new store is built: from the snapshot on which the log begins, after an
+ * installation or a restore, or else from the log, if that was never compacted.
+ *
+ * Invariants: a store is removed only if there is something to build another one from. A snapshot
+ * is removed only when a checkpoint has replaced it. A store that is being built has no checkpoint,
+ * so after a crash the next start begins again.
+ */
+
+import { type Store, StoreDamageError } from '../../base/store.js';
+import { Machine, MachineParts } from '../../machine/machine.js';
+import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import { Rows } from '../../machine/store/rows.js';
+import type { DiskError, Done } from '../../storage/disk/disk.js';
+import { WireError } from '../../wire/bytes/wire-error.js';
+import {
+  misfit,
+  type RestoreOrder,
+  restoreMachine,
+  type SnapshotPlace,
+} from '../consensus/restore.js';
+import { Checkpoint, checkpointHeader, restoreCheckpoint } from './checkpoint.js';
+import { GuardedStore } from './guarded-store.js';
+
+/** The directory of a server's store. */
+export interface StoreDirectory {
+  /** Opens the store, or creates an empty one durably. Errors: DAMAGED, or the disk's own. */
+  open(done: (error: DiskError | null, store: Store | null) => void): void;
+  /** Removes the store, which must be closed. */
+  remove(done: Done): void;
+}
+
+/** A machine, and the store that has its rows. */
+export interface OpenedState {
+  readonly machine: Machine;
+  readonly store: GuardedStore;
+}
+
+/** The input of `openState`. */
+export interface StateSources extends Omit<RestoreOrder, 'store'> {
+  readonly directory: StoreDirectory;
+}
+
+type StateDone = (error: DiskError | null, state: OpenedState | null) => void;
+
+/** Opens the state. Errors: DAMAGED, NEWER_FORMAT, or the disk's own. */
+export function openState(sources: StateSources, done: StateDone): void {
+  const opened: StateDone = (error, state) => {
+    if (state === null) done(error, null);
+    else sources.snapshots.clear(state.machine.appliedIndex, () => done(null, state));
+  };
+  sources.directory.open((error, raw) => {
+    if (error?.code === 'DAMAGED') return rebuild(sources, error.message, opened);
+    if (raw === null) return done(error, null);
+    const store = new GuardedStore(raw);
+    const found = machineIn(store, sources);
+    if (found instanceof Machine) {
+      sources.log.debug({ index: found.appliedIndex }, 'checkpoint restored');
+      return opened(null, { machine: found, store });
+    }
+    store.close(() => {
+      if (found.code === 'NEWER_FORMAT') done(found, null);
+      else rebuild(sources, found.message, opened);
+    });
+  });
+}
+
+function createState(sources: StateSources, done: StateDone): void {
+  withNewStore(sources.directory, done, (store) => {
+    done(null, { machine: emptyMachine(sources, store), store });
+  });
+}
+
+/** The machine in a store, or why it cannot be used. */
+export function machineIn(store: Store, sources: SnapshotPlace): Machine | DiskError {
+  try {
+    const header = checkpointHeader(store);
+    if (header === null) return { code: 'ENOENT', message: 'it has no checkpoint' };
+    if (header.clusterId === sources.clusterId && header.version > sources.newestVersion) {
+      const what = `the store is of version ${header.version} of the state machine`;
+      return { code: 'NEWER_FORMAT', message: `${what}: install a newer version` };
+    }
+    const message = misfit(header, sources);
+    return message === null ? restoreCheckpoint(header, store) : { code: 'NOT_ADMITTED', message };
+  } catch (error) {
+    const kinds = [StoreDamageError, WireError, StateRowError];
+    if (!kinds.some((kind) => error instanceof kind)) throw error;
+    return { code: 'DAMAGED', message: (error as Error).message };
+  }
+}
+
+function rebuild(sources: StateSources, reason: string, done: StateDone): void {
+  const { recovered, snapshots, directory, log } = sources;
+  log.debug({ reason }, 'the store cannot be used');
+  if (recovered.base.index === recovered.origin.index) return createState(sources, done);
+  snapshots.hasAny((hasAny) => {
+    if (hasAny) return withNewStore(directory, done, (store) => load(sources, store, done));
+    const message =
+      `the store is damaged (${reason}), and the log begins at entry ${recovered.base.index}; ` +
+      'nothing was changed; let this server repair itself from the other members, or restore ' +
+      'a backup if there are none';
+    done({ code: 'DAMAGED', message }, null);
+  });
+}
+
+function load(sources: StateSources, store: GuardedStore, done: StateDone): void {
+  const fail = (error: DiskError | null): void => store.close(() => done(error, null));
+  restoreMachine({ ...sources, store }, (error, machine) => {
+    if (machine === null) return fail(error);
+    const checkpoint = new Checkpoint(sources.clusterId, machine, store);
+    while (checkpoint.encodeNext());
+    store.write(checkpoint.changes, (failure) => {
+      if (failure !== null) return fail(failure);
+      checkpoint.written();
+      done(null, { machine, store });
+    });
+  });
+}
+
+function withNewStore(
+  directory: StoreDirectory,
+  done: StateDone,
+  use: (store: GuardedStore) => void,
+): void {
+  directory.remove((error) => {
+    if (error !== null) return done(error, null);
+    directory.open((failure, store) => {
+      if (store === null) done(failure, null);
+      else use(new GuardedStore(store));
+    });
+  });
+}
+
+function emptyMachine({ recovered: { base } }: StateSources, store: Store): Machine {
+  return new Machine(base, MachineParts.of(base, new Rows(store)));
+}
