@@ -543,7 +543,7 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
     segmentBytes,
     checkpoints: {
       logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
-      unwrittenBytesMax: memory.uncommitted,
+      unwrittenBytesMax: memory.logTail,
     },
     transferBytesPerSecond: config.snapshotBytesPerSecond,
     versions: machineVersions,

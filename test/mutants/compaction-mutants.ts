@@ -47,15 +47,6 @@ export const compactionMutants: readonly Mutant[] = [
     why: 'after a crash records are wanted again whose bytes are gone',
   },
   {
-    name: 'older-snapshot-believed-unread',
-    traps: [40],
-    file: 'src/storage/snapshots/snapshot-files.ts',
-    from: '    this.#covered = this.#newestBase;\n',
-    to: '    this.#covered = base;\n',
-    killer: { file: 'replica/snapshotter.test.ts', test: 'the log may go up to the older' },
-    why: 'when the newest snapshot goes bad there is neither state nor log',
-  },
-  {
     name: 'lost-header-in-the-archive-skipped',
     traps: [40],
     file: 'src/storage/segments/segment-scan.ts',

@@ -143,15 +143,6 @@ export const spaceMutants: readonly Mutant[] = [
     why: 'writers wait a minute for space that is there',
   },
   {
-    name: 'large-snapshot-stays',
-    traps: [],
-    file: 'src/replica/snapshot/snapshotter.ts',
-    from: 'if (!hasSpace()) return this.#isRelief();',
-    to: 'if (!hasSpace()) return false;',
-    killer: { file: 'replica/snapshot-relief.test.ts', test: 'on a full disk one is made that' },
-    why: 'deleted keys keep their space on the disk',
-  },
-  {
     name: 'dead-write-keeps-a-trim-out',
     traps: [],
     file: 'src/client/link/session.ts',

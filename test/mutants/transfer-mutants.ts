@@ -150,7 +150,7 @@ export const transferMutants: readonly Mutant[] = [
     name: 'stopped-server-begins-anew',
     traps: [],
     file: 'src/replica/member.ts',
-    from: 'if (this.#closed !== null) return opened.store.close(this.#closed);',
+    from: 'if (this.#closed !== null) return closeOpened(opened, this.#closed);',
     to: '',
     killer: { file: memberTest, test: 'a server that is stopped meanwhile' },
     why: 'a server that was told to stop while it installed never ends',

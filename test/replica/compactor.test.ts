@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CoreStatus } from '../../src/raft/core.js';
-import type { Index, LogBase } from '../../src/raft/types.js';
+import type { Index } from '../../src/raft/types.js';
 import { Compactor } from '../../src/replica/snapshot/compactor.js';
 import type { IndexRange } from '../../src/storage/log/log-store.js';
 import { Bench, base } from '../machine/fixtures.js';
@@ -19,8 +19,7 @@ type Follower = { state?: string; match: Index; ticksSinceHeard?: number };
 class Server {
   readonly bench = new Bench();
   readonly clock = new HandClock();
-  covered: LogBase | null = null;
-  snapshotBytes = 0;
+  stateBytes = 0;
   persisted = 10_000;
   followers: Follower[] = [];
   ticksLeading = 1_000_000;
@@ -31,13 +30,13 @@ class Server {
   closed = 0;
   readonly taken: Index[] = [];
   readonly compacted: { base: Index; held: number[] }[] = [];
-  validated = 0;
   readonly compactor: Compactor;
   #done: ((freedBytes: number) => void) | null = null;
 
-  constructor(laggardBytesMax: number) {
+  constructor(laggardBytesMax: number, keptEntries = 0) {
     const { bench, clock } = this;
-    this.compactor = new Compactor({ laggardBytesMax, tickMillis: 10 }, base, {
+    const options = { laggardBytesMax, tickMillis: 10, keptEntries, keptBytes: plenty };
+    this.compactor = new Compactor(options, base, {
       machine: bench.machine,
       core: { status: () => this.#status() },
       store: {
@@ -49,7 +48,7 @@ class Server {
           this.#done = done;
         },
       },
-      snapshots: this.#snapshots(),
+      stateBytes: () => this.stateBytes,
       clock,
       log: new EventLog(),
       taken: ({ index }) => this.taken.push(index),
@@ -57,21 +56,6 @@ class Server {
       isHeld: () => this.isHeld,
       hasSpace: () => this.hasSpace,
     });
-  }
-
-  #snapshots() {
-    const server = this;
-    return {
-      get covered() {
-        return server.covered;
-      },
-      get newest() {
-        return { index: 0, fileBytes: server.snapshotBytes };
-      },
-      validateCovered: () => {
-        this.validated += 1;
-      },
-    };
   }
 
   #status(): CoreStatus {
@@ -88,9 +72,9 @@ class Server {
     return files;
   }
 
-  /** The older of two snapshots is of this entry now. */
+  /** The store has a checkpoint at this entry. */
   cover(index: Index): void {
-    this.covered = { ...base, index, term: 1 };
+    this.compactor.checkpointed({ ...base, index, term: 1 });
     this.tick();
   }
 
@@ -111,7 +95,7 @@ class Server {
 
 const plenty = 1_000_000;
 
-test('a log stands where the older snapshot is, once there is one', () => {
+test('a log stands where the checkpoint is, once there is one', () => {
   const server = new Server(plenty);
   server.tick();
   assert.equal(server.compacted, []);
@@ -208,7 +192,7 @@ for (const [what, followers, laggardBytesMax, expected] of rows) {
 test('a large snapshot frees space for as much of the log', () => {
   const server = new Server(0);
   server.followers = [{ match: 0 }];
-  server.snapshotBytes = 97_000;
+  server.stateBytes = 97_000;
   server.cover(300);
   server.end();
   server.cover(400);
@@ -249,20 +233,24 @@ test('while someone reads the log it lets go of nothing, and makes up for it lat
   assert.equal(server.taken, [350]);
 });
 
-test('the older snapshot is checked once, some time after the start', () => {
-  const server = new Server(plenty);
-  server.tick();
-  assert.is(server.validated, 0);
-  server.clock.pass(10_000);
-  for (let i = 0; i < 3; i++) server.tick();
-  assert.is(server.validated, 1);
-});
-
 test('a server that stops lets go of nothing more', () => {
   const server = new Server(plenty);
   server.compactor.stop();
   server.cover(400);
   assert.equal(server.compacted, []);
+});
+
+test('every server keeps entries before its checkpoint, unless its disk is full', () => {
+  const server = new Server(plenty, 200);
+  for (const index of [300, 400, 500]) {
+    server.cover(index);
+    server.end();
+  }
+  assert.equal(server.taken, [300]);
+  server.hasSpace = false;
+  server.clock.pass(2000);
+  server.tick();
+  assert.equal(server.taken, [300, 500]);
 });
 
 test.run();

@@ -8,7 +8,6 @@ import type { RaftCore } from '../../src/raft/core.js';
 import { Snapshotter } from '../../src/replica/snapshot/snapshotter.js';
 import { decodeRows } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
-import { entry } from '../raft/lone-core.js';
 import { MemoryDisk } from '../storage/memory-disk.js';
 import { SnapshotFixture } from '../storage/snapshot-fixture.js';
 import { base } from '../storage/wal-fixture.js';
@@ -20,18 +19,20 @@ export class ServerRun {
   readonly fixture: SnapshotFixture;
   readonly machine: Machine;
   readonly snapshotter: Snapshotter;
-  commit = 0;
   persisted = Number.POSITIVE_INFINITY;
-  hasSpace = true;
+  isUsed = false;
+  readonly #requestEvery: number;
+  #requestedAt: number;
 
-  /** @param baseIndex where the log begins. */
+  /** @param requestEvery a snapshot is requested after this many entries */
   constructor(
-    snapshotEntries: number,
+    requestEvery: number,
     disk = new MemoryDisk(),
     machine = new Machine(base),
-    baseIndex = base.index,
   ) {
     this.machine = machine;
+    this.#requestEvery = requestEvery;
+    this.#requestedAt = machine.appliedIndex;
     this.fixture = new SnapshotFixture(disk);
     const sink = { chunk: (bytes: Uint8Array) => decodeRows(bytes, () => {}), end: () => {} };
     this.fixture.files.load(
@@ -40,24 +41,22 @@ export class ServerRun {
     );
     this.settle();
     const status = () => ({
-      commit: this.commit,
       persisted: this.persisted,
-      baseIndex,
     });
-    this.snapshotter = new Snapshotter(snapshotEntries, {
+    this.snapshotter = new Snapshotter({
       clusterId: 'cluster-1',
       machine,
       core: { status } as unknown as RaftCore,
       store: this.fixture.files,
-      hasSpace: () => this.hasSpace,
+      isUsed: () => this.isUsed,
       clock: this.clock,
       log: this.fixture.log,
     });
   }
 
-  /** Applies so many entries as one slice. @param left how many more are committed. @param value
+  /** Applies so many entries as one slice. @param value
    * what each puts; its key if none is said. */
-  apply(count: number, left = 0, value: Uint8Array | null = null): void {
+  apply(count: number, value: Uint8Array | null = null): void {
     for (let i = 0; i < count; i++) {
       const index = this.machine.appliedIndex + 1;
       const meta = { index, term: 1, timeMillis: index };
@@ -65,10 +64,10 @@ export class ServerRun {
       const kept = value ?? key;
       const put = { op: 'put', tag: null, key, value: kept, lease: 0, prevKv: false } as const;
       this.machine.apply(meta, put);
-      this.snapshotter.applied({ ...entry(index, 1, 'x'), data: key });
     }
-    this.commit = this.machine.appliedIndex + left;
-    this.snapshotter.sliceEnded();
+    if (this.machine.appliedIndex - this.#requestedAt < this.#requestEvery) return;
+    this.#requestedAt = this.machine.appliedIndex;
+    this.snapshotter.want(() => {});
   }
 
   settle(): void {

@@ -10,7 +10,7 @@ import { ServerRun } from './snapshot-life.js';
 /** Has a snapshot of some chunks written. @returns the time that took, milliseconds */
 function millisOfSnapshot(meanwhile: (run: ServerRun) => void): number {
   const run = new ServerRun(50);
-  run.apply(50, 0, new Uint8Array(16 * 1024));
+  run.apply(50, new Uint8Array(16 * 1024));
   const begunAt = run.clock.monotonicMillis();
   for (let step = 0; !run.fixture.log.events.includes('snapshot written'); step++) {
     assert.ok(step < 10_000, 'it never ended');
@@ -21,12 +21,10 @@ function millisOfSnapshot(meanwhile: (run: ServerRun) => void): number {
   return run.clock.monotonicMillis() - begunAt;
 }
 
-test('a snapshot rests while commands come, and not when the next is due', () => {
+test('a snapshot rests while commands come', () => {
   const alone = millisOfSnapshot(() => {});
   const beside = millisOfSnapshot((run) => run.apply(1));
-  const late = millisOfSnapshot((run) => run.apply(50));
   assert.ok(beside > alone * 2, `${beside} ms, and ${alone} ms alone`);
-  assert.ok(late < alone * 1.2, `${late} ms, and ${alone} ms alone`);
 });
 
 test.run();

@@ -10,7 +10,7 @@ import type { LogBase } from '../../src/raft/types.js';
 import { restoreMachine } from '../../src/replica/consensus/restore.js';
 import type { RecoveredLog } from '../../src/storage/log/log-store.js';
 import { snapshotName } from '../../src/storage/snapshots/snapshot-files.js';
-import { configurationOf, text } from '../machine/fixtures.js';
+import { configurationOf } from '../machine/fixtures.js';
 import { stateHash } from '../machine/state-hash.js';
 import { MemoryDisk } from '../storage/memory-disk.js';
 import { SnapshotFixture } from '../storage/snapshot-fixture.js';
@@ -50,43 +50,13 @@ function restoredIndex(disk: MemoryDisk, recovered: RecoveredLog, clusterId = 'c
 
 const at = (index: number): string => snapshotName(base.index + index);
 
-test('a snapshot is written when enough entries were applied since the last', () => {
-  const run = new ServerRun(100);
-  run.apply(99);
-  run.settle();
-  assert.equal(run.names, []);
-  run.apply(1);
-  run.apply(50);
-  run.settle();
-  assert.equal(run.names, [at(100)], 'frozen at 100, whatever was applied since');
-  run.apply(49);
-  run.settle();
-  assert.equal(run.names, [at(100)]);
-  run.apply(1);
-  run.settle();
-  assert.equal(run.names, [at(100), at(200)]);
-  assert.equal(run.fixture.log.events, ['snapshot written', 'snapshot written']);
-});
-
 test('only one is under way', () => {
   const run = new ServerRun(10);
   run.apply(10);
   run.apply(10);
   run.settle();
-  assert.equal(run.names, [at(10)]);
-  run.apply(1);
-  run.settle();
-  assert.equal(run.names, [at(10), at(21)]);
-});
-
-test('none is begun while more is to be applied than has been', () => {
-  const run = new ServerRun(100);
-  run.apply(150, 1000);
-  run.settle();
-  assert.equal(run.names, []);
-  run.apply(500, 500);
-  run.settle();
-  assert.equal(run.names, [at(650)]);
+  assert.equal(run.names, [at(20)]);
+  assert.equal(run.fixture.log.events, ['snapshot written', 'snapshot written']);
 });
 
 test('a snapshot waits for the own disk: it is never ahead of the log', () => {
@@ -103,7 +73,7 @@ test('a snapshot waits for the own disk: it is never ahead of the log', () => {
   assert.equal(run.names, [at(10)]);
 });
 
-test('what the disk does not take is dropped, and tried again later', () => {
+test('what the disk does not take is dropped', () => {
   const run = new ServerRun(10);
   let isFull = true;
   run.fixture.disk.faultAt = (_n, name) => {
@@ -116,11 +86,7 @@ test('what the disk does not take is dropped, and tried again later', () => {
   isFull = false;
   run.apply(10);
   run.settle();
-  assert.equal(run.names, [], 'not at once');
-  run.clock.pass(30_000);
-  run.apply(1);
-  run.settle();
-  assert.equal(run.names, [at(21)]);
+  assert.equal(run.names, [at(20)]);
 });
 
 test('who wants a snapshot of now gets one, and none is made without success', () => {
@@ -136,67 +102,11 @@ test('who wants a snapshot of now gets one, and none is made without success', (
   run.apply(1);
   want();
   run.settle();
-  assert.equal(run.names, [at(6), at(7)], 'the last was asked for while one was under way');
+  assert.equal(run.names, [at(7)], 'the last was asked for while one was under way');
   assert.equal(reported, [null, null, null, null]);
   run.stop();
   want();
   assert.is(reported.at(-1), 'the server stops');
-});
-
-test('none is begun while the disk is full, not even at a stop', () => {
-  const run = new ServerRun(10);
-  run.hasSpace = false;
-  run.apply(10);
-  run.settle();
-  assert.equal(run.names, []);
-  run.hasSpace = true;
-  run.apply(1);
-  run.settle();
-  assert.equal(run.names, [at(11)]);
-  run.apply(9);
-  run.hasSpace = false;
-  assert.ok(run.stop());
-  assert.equal(run.names, [at(11)]);
-});
-
-test('a large state is written less often than small entries ask for', () => {
-  const run = new ServerRun(10);
-  const index = base.index + 1;
-  const value = new Uint8Array(100_000);
-  const words = { key: text('k'), value, lease: 0, prevKv: false };
-  const put = { op: 'put', tag: null, ...words } as const;
-  run.machine.apply({ index, term: 1, timeMillis: 1 }, put);
-  run.apply(10);
-  run.settle();
-  assert.equal(run.names, [at(11)]);
-  run.apply(400);
-  run.settle();
-  assert.equal(run.names, [at(11)], 'some 15 of 25 kB were applied');
-  run.apply(400);
-  run.settle();
-  assert.equal(run.names, [at(11), at(811)]);
-});
-
-test('a stop writes a last one where the next start would have much to apply', () => {
-  const few = new ServerRun(100);
-  few.apply(9);
-  assert.ok(few.stop());
-  assert.equal(few.names, []);
-  const many = new ServerRun(100);
-  many.apply(10);
-  assert.ok(many.stop());
-  assert.equal(many.names, [at(10)]);
-});
-
-test('a stop ends the one under way, and begins none after it', () => {
-  const run = new ServerRun(10);
-  run.apply(10);
-  run.apply(10);
-  assert.ok(run.stop());
-  assert.equal(run.names, [at(10)]);
-  run.apply(100);
-  run.settle();
-  assert.equal(run.names, [at(10)]);
 });
 
 test('a stop does not wait for a disk that hangs, nor for a log that is behind', () => {
@@ -220,7 +130,7 @@ test('a stop does not wait for a disk that hangs, nor for a log that is behind',
   assert.equal(behind.names, []);
 });
 
-test('the next life begins from the newest, and counts from there', () => {
+test('a snapshot gives the same machine', () => {
   const first = new ServerRun(100);
   first.apply(130);
   first.settle();
@@ -238,13 +148,6 @@ test('the next life begins from the newest, and counts from there', () => {
   assert.equal(log.events, ['snapshot restored']);
   const restored = machine as unknown as Machine;
   assert.is(stateHash(restored), stateHash(first.machine));
-  const second = new ServerRun(100, disk, restored);
-  second.apply(99);
-  second.settle();
-  assert.equal(second.names, [at(130)]);
-  second.apply(1);
-  second.settle();
-  assert.equal(second.names, [at(130), at(230)]);
 });
 
 test('trap 42: what is restored knows which entry it is of, and no other is applied to it', () => {
@@ -266,80 +169,6 @@ test('trap 42: what is restored knows which entry it is of, and no other is appl
   assert.is(restored.appliedTerm, 1);
   const again = { index: base.index + 10, term: 1, timeMillis: 0 };
   assert.throws(() => restored.applyNoop(again), /in order, each once/);
-});
-
-test('the log may go up to the older snapshot only when that is known to be good', () => {
-  const run = new ServerRun(10);
-  for (let i = 0; i < 2; i++) {
-    run.apply(10);
-    run.settle();
-  }
-  assert.is(run.fixture.files.covered?.index, base.index + 10, 'written in this run');
-  for (const isRotten of [false, true]) {
-    const disk = run.fixture.disk.clone();
-    const bytes = disk.peek(`data/snapshots/${at(10)}`);
-    if (isRotten) bytes[bytes.length - 50] = (bytes[bytes.length - 50] as number) ^ 1;
-    const { log, files } = new SnapshotFixture(disk);
-    const recovered = logOf(base.index + 20);
-    restoreMachine(
-      { clusterId: 'cluster-1', recovered, snapshots: files, newestVersion: 1, log },
-      () => {},
-    );
-    disk.drain();
-    assert.is(files.covered, null);
-    files.validateCovered();
-    disk.drain();
-    assert.is(files.covered?.index, isRotten ? undefined : base.index + 10);
-    assert.is(log.events.includes('snapshot skipped'), isRotten);
-  }
-});
-
-test('a newest snapshot that went bad is skipped, and another is written at once', () => {
-  const run = new ServerRun(10);
-  for (let i = 0; i < 2; i++) {
-    run.apply(10);
-    run.settle();
-  }
-  const { files, disk, log } = run.fixture;
-  const validate = (): void => {
-    files.validateNewest();
-    run.settle();
-  };
-  validate();
-  assert.is(files.isOneWanted, false, 'a good one stays');
-  const bytes = disk.peek(`data/snapshots/${at(20)}`);
-  bytes[bytes.length - 50] = (bytes[bytes.length - 50] as number) ^ 1;
-  validate();
-  assert.ok(log.events.includes('snapshot skipped'));
-  let sent = 0;
-  files.openNewest((_, source) => {
-    sent = source?.header.base.index ?? 0;
-  });
-  run.settle();
-  assert.is(sent, base.index + 10, 'the older one is sent to others');
-  run.apply(1);
-  run.settle();
-  assert.equal(run.names, [at(10), at(21)]);
-  assert.is(files.covered?.index, base.index + 10, 'the bad one covers nothing');
-  run.apply(1);
-  run.settle();
-  assert.equal(run.names, [at(10), at(21)], 'one was wanted, and no more');
-});
-
-test('a log that begins with its only snapshot gets another one at once', () => {
-  const first = new ServerRun(10);
-  first.apply(10);
-  first.settle();
-  const { disk } = first.fixture;
-  for (const [begins, expected] of [
-    [base.index, [at(10)]],
-    [base.index + 10, [at(10), at(12)]],
-  ] as const) {
-    const run = new ServerRun(10, disk.clone(), first.machine, begins);
-    run.apply(1);
-    run.settle();
-    assert.equal(run.names, expected, `a log that begins at ${begins}`);
-  }
 });
 
 test('a log that was compacted cannot begin without a snapshot', () => {
@@ -384,18 +213,39 @@ test('trap 12: a snapshot that is not of this log is skipped', () => {
   assert.is(restoredIndex(disk, { ...logOf(index + 5), base: late }), 0, 'before the log begins');
 });
 
-test('a snapshot whose rows are no state is skipped for an older one', () => {
+test('a snapshot is deleted a minute after its last use', () => {
   const run = new ServerRun(10);
   run.apply(10);
   run.settle();
-  // Good frames, and nothing in them that a machine could be made of.
-  const { disk } = run.fixture;
+  const namesAfterMinute = (isUsed: boolean): readonly string[] => {
+    run.isUsed = isUsed;
+    run.clock.pass(60_000);
+    run.snapshotter.ticked();
+    run.settle();
+    return run.names;
+  };
+  assert.equal(namesAfterMinute(true), [at(10)]);
+  assert.equal(namesAfterMinute(false), []);
+});
+
+test('a snapshot that went bad is not sent again: another one is written', () => {
+  const run = new ServerRun(10);
+  run.apply(10);
+  run.settle();
+  const bytes = run.fixture.disk.peek(`data/snapshots/${at(10)}`);
+  bytes[bytes.length - 50] = (bytes[bytes.length - 50] as number) ^ 1;
+  run.fixture.files.validateNewest();
+  run.settle();
+  run.snapshotter.want(() => {});
+  run.settle();
+  assert.equal(run.fixture.log.events, ['snapshot written', 'snapshot skipped', 'snapshot written']);
+});
+
+test('a snapshot whose rows are no state is skipped', () => {
+  const disk = new MemoryDisk();
   assert.is(new SnapshotFixture(disk).write(base.index + 12), null);
-  const termRuns = [
-    { firstIndex: base.index + 1, term: 1 },
-    { firstIndex: base.index + 12, term: 7 },
-  ];
-  assert.is(restoredIndex(disk, logOf(base.index + 20, { termRuns })), base.index + 10);
+  const termRuns = [{ firstIndex: base.index + 1, term: 7 }];
+  assert.is(restoredIndex(disk, logOf(base.index + 20, { termRuns })), 0);
 });
 
 test.run();

@@ -1,6 +1,6 @@
 /**
- * Snapshots of a real server on a real disk: written while it runs and at its stop, listed by
- * `inspect`, begun from, and done without when they are damaged.
+ * The state of a real server on a real disk: it begins from its store, or builds that again from
+ * a whole log.
  */
 
 // long: it starts many servers
@@ -12,7 +12,7 @@ import type { Log, LogFields } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { openDataFolder } from '../../src/server/folder/data-folder.js';
-import { inspectFolder } from '../../src/server/offline/inspect.js';
+import { closeOpened } from '../../src/replica/data-folder.js';
 import type { Server } from '../../src/server/server.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { withFolder } from './with-folder.js';
@@ -77,84 +77,28 @@ async function withClient(
   }
 }
 
-async function rowsOf(data: string): Promise<{ type: unknown; index: unknown }[]> {
-  const rows: { type: unknown; index: unknown }[] = [];
-  await inspectFolder(data, ({ type, index }) => rows.push({ type, index }));
-  return rows.filter(({ type }) => type === 'snapshot' || type === 'damage');
+function putKeys(server: Server, count: number): Promise<void> {
+  return withClient(server, async (client) => {
+    for (let i = 1; i <= count; i++) await client.put('key', `value ${i}`);
+  });
 }
 
-test('a server begins from its newest snapshot, from an older one, or from the log alone', () =>
-  withFolder(async (data) => {
-    let appliedIndex = 0;
-    await running(data, async (server, log) => {
-      await withClient(server, async (client) => {
-        for (let i = 0; i < 80; i++) await client.put(`key ${i % 9}`, `value ${i}`);
-        await log.reported('snapshot written');
-        for (let i = 80; i < 100; i++) await client.put(`key ${i % 9}`, `value ${i}`);
-        await client.append('the last record');
-      });
-      appliedIndex = server.status().appliedIndex;
-    });
-    const listed = await rowsOf(data);
-    assert.is(listed.length, 2);
-    assert.ok(listed.every(({ type }) => type === 'snapshot'));
-    // Less than a tenth of 50 is not worth one at the stop.
-    const left = appliedIndex - Number(listed[1]?.index);
-    assert.ok(left >= 0 && left < 5, `${left} entries behind the newest`);
-    const check = async (server: Server): Promise<void> => {
-      await withClient(server, async (client) => {
-        for (let i = 91; i < 100; i++) {
-          const found = await client.get(`key ${i % 9}`);
-          assert.is(
-            found?.value === undefined ? '' : Buffer.from(found.value).toString(),
-            `value ${i}`,
-          );
-        }
-        const { records } = await client.read();
-        assert.is(records.length, 1);
-      });
-    };
-    const expected = [listed[1]?.index, listed[0]?.index, undefined];
-    const names = fs.readdirSync(`${data}/snapshots`).sort();
-    const copies = names.map((name) => fs.readFileSync(`${data}/snapshots/${name}`));
-    for (const [damaged, index] of expected.entries()) {
-      // What the stop of the round before wrote is none of this.
-      fs.rmSync(`${data}/snapshots`, { recursive: true });
-      fs.mkdirSync(`${data}/snapshots`);
-      for (const [i, name] of names.entries()) {
-        const copy = Buffer.from(copies[i] as Buffer);
-        if (i >= names.length - damaged)
-          copy[copy.length >> 1] = 0xff ^ (copy[copy.length >> 1] as number);
-        fs.writeFileSync(`${data}/snapshots/${name}`, copy);
-      }
-      assert.is((await rowsOf(data)).filter(({ type }) => type === 'damage').length, damaged);
-      const log = await running(data, (server) => check(server));
-      const restored = log.lines.find(({ event }) => event === 'snapshot restored');
-      assert.is(restored?.fields['index'], index, `${damaged} damaged`);
-      const passed = log.lines.filter(({ event }) => event === 'snapshot skipped');
-      assert.is(passed.length, damaged);
-    }
-  }));
+function checkKey(server: Server, count: number): Promise<void> {
+  return withClient(server, async (client) => {
+    const found = await client.get('key');
+    assert.is(Buffer.from(found?.value ?? []).toString(), `value ${count}`);
+  });
+}
 
-test('a server whose snapshots cannot be written goes on without', () =>
+test('a server begins from its store, or without one from a whole log', () =>
   withFolder(async (data) => {
-    const log = await running(data, async (server, reported) => {
-      // A file where the directory should be.
-      fs.writeFileSync(`${data}/snapshots`, '');
-      await withClient(server, async (client) => {
-        for (let i = 0; i < 80; i++) await client.put('key', `value ${i}`);
-        await reported.reported('snapshot dropped');
-        await client.put('key', 'last');
-      });
-    });
-    assert.not(log.has('snapshot written'));
-    fs.rmSync(`${data}/snapshots`);
-    await running(data, (server) =>
-      withClient(server, async (client) => {
-        const found = await client.get('key');
-        assert.is(Buffer.from(found?.value ?? []).toString(), 'last');
-      }),
-    );
+    await running(data, (server) => putKeys(server, 20));
+    const second = await running(data, (server) => checkKey(server, 20));
+    assert.ok(second.has('checkpoint restored'));
+    fs.rmSync(`${data}/store`, { recursive: true });
+    const third = await running(data, (server) => checkKey(server, 20));
+    assert.not(third.has('checkpoint restored'));
+    assert.not(fs.existsSync(`${data}/snapshots`));
   }));
 
 test('a log that is made again begins without the snapshots of another', () =>
@@ -177,8 +121,8 @@ test('a log that is made again begins without the snapshots of another', () =>
     const base = { index: 1, term: 0, configuration, configurationIndex: 1 };
     const opened = await folder.initializeLog(place, base);
     assert.not.ok(fs.existsSync(`${data}/snapshots`));
-    assert.is(opened.snapshots?.machine, null);
-    await new Promise<void>((closed) => opened.store.close(closed));
+    assert.is(opened.state.machine.appliedIndex, base.index);
+    await new Promise<void>((closed) => closeOpened(opened, closed));
     await folder.close();
   }));
 

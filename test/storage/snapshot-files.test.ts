@@ -1,5 +1,5 @@
 /**
- * Snapshots on disk: they come back whole or not at all, damage is always seen, two are kept, and a
+ * Snapshots on disk: they come back whole or not at all, damage is always seen, one is kept, and a
  * crash or a failure at any moment leaves the older ones as they were.
  */
 
@@ -17,13 +17,15 @@ import { checksum } from './wal-fixture.js';
 
 const pathOf = (index: number): string => `data/snapshots/${snapshotName(index)}`;
 
-/** A disk with a snapshot at each index. */
+/** A disk with a snapshot at each index, as if the older ones could not be removed. */
 function diskWith(indexes: readonly number[], chunks = 3, bytes = 700): MemoryDisk {
   const disk = new MemoryDisk();
   const fixture = new SnapshotFixture(disk);
-  for (const index of indexes) {
+  const contents = indexes.map((index) => {
     assert.is(fixture.write(index, chunksOf(index, chunks, bytes)), null);
-  }
+    return { index, content: disk.peek(pathOf(index)).slice() };
+  });
+  for (const { index, content } of contents.slice(0, -1)) disk.put(pathOf(index), content);
   return disk;
 }
 
@@ -50,11 +52,12 @@ test('a snapshot comes back as it was written; without one there is none', () =>
   assert.is(bootstrapOn(diskWith([9], 40, 60_000)).index, 9, 'one that is synced in parts');
 });
 
-test('the two newest are kept, and the newest is found', () => {
+test('the newest is found, and a newer one replaces all', () => {
   const disk = diskWith([5, 17, 400, 401]);
   const fixture = new SnapshotFixture(disk);
-  assert.equal(fixture.names(), [snapshotName(400), snapshotName(401)]);
-  assert.is(bootstrapOn(disk).index, 401);
+  assert.is(fixture.load().header?.base.index, 401);
+  fixture.write(402);
+  assert.equal(fixture.names(), [snapshotName(402)]);
 });
 
 test('the newest is opened for sending, and stays as it was while newer ones are written', () => {
@@ -80,7 +83,7 @@ test('the newest is opened for sending, and stays as it was while newer ones are
   assert.is(opened.sha256, hashed.digest('hex'));
   fixture.write(12);
   fixture.write(15);
-  assert.equal(fixture.names(), [snapshotName(12), snapshotName(15)]);
+  assert.equal(fixture.names(), [snapshotName(15)]);
   const bytes = new Uint8Array(whole.length + 10);
   const counts: number[] = [];
   for (const [from, to] of [
@@ -181,7 +184,7 @@ test('a file that is not what its name says, or not admitted, is skipped', () =>
   // They stay for anyone who wants to know, until there is a newer one.
   assert.is(fixture.names().length, 3);
   assert.is(fixture.write(12), null);
-  assert.equal(fixture.names(), [snapshotName(5), snapshotName(12)]);
+  assert.equal(fixture.names(), [snapshotName(12)]);
 });
 
 test('trap 40: a damaged snapshot is no reason to remove anything by itself', () => {

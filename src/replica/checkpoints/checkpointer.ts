@@ -40,7 +40,7 @@ export const checkpointDefaults: CheckpointOptions = {
   logBytes: 16 * mebibyte,
   overlayBytes: 8 * mebibyte,
   idleMillis: 10_000,
-  unwrittenBytesMax: 32 * mebibyte,
+  unwrittenBytesMax: 16 * mebibyte,
 };
 
 /** The overhead of an entry in the log, bytes. */

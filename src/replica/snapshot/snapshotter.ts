@@ -14,6 +14,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import { StoreDamageError } from '../../base/store.js';
 import type { Machine } from '../../machine/machine.js';
 import type { FrozenState } from '../../machine/snapshot/state-rows.js';
 import type { RaftCore } from '../../raft/core.js';
@@ -153,7 +154,13 @@ export class Snapshotter {
   #next(work: Work): void {
     const { chunks } = work;
     const before = chunks.count;
-    const chunk = chunks.next();
+    let chunk: Uint8Array | null;
+    try {
+      chunk = chunks.next();
+    } catch (error) {
+      if (!(error instanceof StoreDamageError)) throw error;
+      return this.#failed(work, { code: 'DAMAGED', message: error.message });
+    }
     if (chunk === null) {
       work.frozen.done();
       return this.#finish(work);

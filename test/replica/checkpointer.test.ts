@@ -1,0 +1,152 @@
+/**
+ * When checkpoints are written, and what a machine that begins from one knows.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type RowChanges, StoreDamageError, type StoreError } from '../../src/base/store.js';
+import { Machine, MachineParts } from '../../src/machine/machine.js';
+import { Rows } from '../../src/machine/store/rows.js';
+import { numberKey } from '../../src/machine/store/tables.js';
+import type { CoreStatus } from '../../src/raft/status.js';
+import { checkpointHeader, restoreCheckpoint } from '../../src/replica/checkpoints/checkpoint.js';
+import { Checkpointer, checkpointDefaults } from '../../src/replica/checkpoints/checkpointer.js';
+import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
+import { text } from '../machine/fixtures.js';
+import { stateHash } from '../machine/state-hash.js';
+import { MemoryStore } from '../sim/memory-store.js';
+import { base } from '../storage/wal-fixture.js';
+import { ServerRun } from './snapshot-life.js';
+
+class FailingStore extends MemoryStore {
+  error: StoreError | null = null;
+  isRotten = false;
+  writes = 0;
+
+  override get(key: string): Uint8Array | null {
+    if (this.isRotten) throw new StoreDamageError('a wrong checksum');
+    return super.get(key);
+  }
+
+  override write(changes: RowChanges, done: (error: StoreError | null) => void): void {
+    this.writes += 1;
+    if (this.error === null) super.write(changes, done);
+    else done(this.error);
+  }
+}
+
+class Bench {
+  readonly engine = new FailingStore();
+  readonly store = new GuardedStore(this.engine);
+  readonly rows = new Rows(this.store);
+  readonly machine = new Machine(base, MachineParts.of(base, this.rows));
+  readonly run = new ServerRun(Number.POSITIVE_INFINITY, undefined, this.machine);
+  readonly shortages: (string | null)[] = [];
+  persisted = Number.POSITIVE_INFINITY;
+  readonly checkpointer = new Checkpointer(
+    { ...checkpointDefaults, entries: 10, unwrittenBytesMax: 100_000 },
+    {
+      clusterId: 'cluster-1',
+      machine: this.machine,
+      store: this.store,
+      core: { status: () => ({ persisted: this.persisted }) as CoreStatus },
+      wal: { reportShortage: (error) => this.shortages.push(error?.code ?? null) },
+      clock: this.run.clock,
+      log: this.run.fixture.log,
+      isBetweenEntries: () => true,
+      written: () => {},
+      fatal: assert.unreachable,
+    },
+  );
+
+  /** Applies so many entries. @returns how many the store has afterwards */
+  apply(count: number): number {
+    this.run.apply(count);
+    this.checkpointer.poll();
+    this.run.clock.settle();
+    return this.stored;
+  }
+
+  get stored(): number {
+    return (checkpointHeader(this.engine)?.base.index ?? base.index) - base.index;
+  }
+
+  restored(): Machine {
+    const header = checkpointHeader(this.engine);
+    assert.ok(header);
+    return restoreCheckpoint(header, this.engine);
+  }
+}
+
+test('a checkpoint is due after enough entries, and gives the same machine', () => {
+  const bench = new Bench();
+  assert.is(bench.apply(9), 0);
+  assert.is(bench.apply(1), 10);
+  assert.is(stateHash(bench.restored()), stateHash(bench.machine));
+  assert.is(bench.rows.unwrittenBytes, 0);
+});
+
+test('the store is never ahead of the durable log', () => {
+  const bench = new Bench();
+  bench.persisted = base.index + 9;
+  assert.is(bench.apply(10), 0);
+  bench.persisted += 1;
+  assert.is(bench.apply(3), 10);
+});
+
+test('an idle server writes one checkpoint, and a server that stops a last one', () => {
+  const bench = new Bench();
+  bench.apply(1);
+  for (let i = 0; i < 3; i++) {
+    bench.run.clock.pass(10_000);
+    assert.is(bench.apply(0), 1);
+  }
+  assert.is(bench.engine.writes, 1);
+  bench.apply(1);
+  let storedAtClose = 0;
+  bench.checkpointer.close(() => {
+    storedAtClose = bench.stored;
+  });
+  bench.run.clock.settle();
+  assert.is(storedAtClose, 2);
+});
+
+test('on a full disk the batch is repeated, and unwritten rows have a limit', () => {
+  const bench = new Bench();
+  bench.engine.error = { code: 'ENOSPC', message: 'no space' };
+  assert.is(bench.apply(10), 0);
+  bench.rows.put('y1', new Uint8Array(100_000));
+  assert.ok(bench.checkpointer.hasRoom, 'deletions must still be applied');
+  bench.rows.put('y2', new Uint8Array(100_000));
+  assert.not(bench.checkpointer.hasRoom);
+  bench.engine.error = null;
+  bench.run.clock.pass(2000);
+  assert.is(bench.apply(0), 10);
+  assert.equal(bench.shortages, ['ENOSPC', null]);
+  assert.ok(bench.checkpointer.hasRoom);
+  assert.is(bench.engine.get('y2')?.length, 100_000);
+});
+
+test('a checkpoint that lacks a chunk is damaged', () => {
+  const bench = new Bench();
+  bench.apply(10);
+  bench.engine.write([[`C${numberKey(0)}`, null]], () => {});
+  assert.throws(() => bench.restored(), /digest/);
+  bench.engine.write([['D', text('other')]], () => {});
+  assert.throws(() => bench.restored(), /digest/);
+});
+
+test('damage is reported once, whoever reads, and nothing is written afterwards', () => {
+  const bench = new Bench();
+  const reasons: string[] = [];
+  bench.store.onDamage = (reason) => reasons.push(reason);
+  bench.run.apply(10);
+  bench.engine.isRotten = true;
+  assert.throws(() => bench.store.get('k'));
+  bench.engine.isRotten = false;
+  assert.throws(() => bench.store.get('k'));
+  assert.is(bench.apply(0), 0);
+  assert.equal(reasons, ['a wrong checksum']);
+});
+
+test.run();
