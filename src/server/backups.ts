@@ -215,13 +215,6 @@ export async function saveByCommand(
   if (clusterId !== null) words.push('--cluster-id', clusterId);
   const secret = secretFile();
   if (secret !== null) words.push('--secret-file', secret);
-  const needed = process.memoryUsage.rss();
-  if (process.availableMemory() < needed) {
-    throw new Error(
-      `verifying a backup takes about ${Math.ceil(needed / 2 ** 20)} MiB of memory, which are ` +
-        'not free here: add memory, or run quorate snapshot save on another machine',
-    );
-  }
   await execute(process.execPath, [...ownProgram, ...words]);
 }
 

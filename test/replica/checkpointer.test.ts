@@ -12,6 +12,8 @@ import type { CoreStatus } from '../../src/raft/status.js';
 import { checkpointHeader, restoreCheckpoint } from '../../src/replica/checkpoints/checkpoint.js';
 import { Checkpointer, checkpointDefaults } from '../../src/replica/checkpoints/checkpointer.js';
 import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
+import { machineSink } from '../../src/replica/consensus/restore.js';
+import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
 import { stateHash } from '../machine/state-hash.js';
 import { MemoryStore } from '../sim/memory-store.js';
@@ -147,6 +149,26 @@ test('damage is reported once, whoever reads, and nothing is written afterwards'
   assert.throws(() => bench.store.get('k'));
   assert.is(bench.apply(0), 0);
   assert.equal(reasons, ['a wrong checksum']);
+});
+
+test('a snapshot is loaded into a store in batches', () => {
+  const { machine, rows } = new Bench();
+  for (let i = 0; i < 20; i++) rows.put(`y${numberKey(i)}`, new Uint8Array(1024 * 1024).fill(i));
+  const frozen = machine.freeze();
+  const engine = new FailingStore();
+  let hash = '';
+  const keep = (loaded: Machine): void => {
+    hash = stateHash(loaded);
+  };
+  const sink = machineSink({ ...frozen, clusterId: 'cluster-1' }, keep, engine);
+  const chunks = new StateChunks(frozen.rows);
+  for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
+    sink.chunk(chunk);
+    sink.drain((error) => assert.is(error, null));
+  }
+  sink.end();
+  assert.is(engine.writes, 2);
+  assert.is(hash, stateHash(machine));
 });
 
 test.run();

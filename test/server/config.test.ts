@@ -91,7 +91,7 @@ test('nothing said gives the defaults', () => {
     repair: true,
     voters: 5,
     stabilisation: 5000,
-    snapshotEntries: 100_000,
+    snapshotEntries: 50_000,
     snapshotBytesPerSecond: 134_217_728,
     catchUpBytes: 536_870_912,
     stateCheck: 600_000,

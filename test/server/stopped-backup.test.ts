@@ -27,11 +27,10 @@ test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
 test('all that a compacted log has comes back, to its last entry', async () => {
   const data = path.join(folder, 'data');
   await makeSmallFolder(data, path.join(folder, 'first'));
-  const before = fs.readdirSync(path.join(data, 'snapshots'));
   const file = path.join(folder, 'stopped.backup');
   const saved = await saveStopped(file, data, reported);
   assert.is(saved.server, 'a');
-  assert.equal(fs.readdirSync(path.join(data, 'snapshots')), before, 'none is added to its own');
+  assert.equal(fs.readdirSync(path.join(data, 'snapshots')), [], 'its snapshot is in the store now');
   assert.not.ok(fs.readdirSync(folder).some((name) => name.endsWith('.tmp')));
   assert.equal(await verifyBackup(file, reported), saved);
 

@@ -67,7 +67,7 @@ test('a whole folder is told to be whole, and nothing is changed', async () => {
   const { found, verified } = await look();
   assert.equal(found, []);
   assert.ok(verified.isWhole);
-  assert.is(verified.snapshots, 2);
+  assert.is(verified.snapshots, 1);
   assert.ok((verified.log?.last ?? 0) > (verified.log?.first ?? 0));
   assert.is(digest(), before);
   const names = files().map((file) => path.relative(data, file));

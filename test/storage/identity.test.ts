@@ -103,9 +103,10 @@ test('every flipped bit and every cut of the file is noticed', () => {
   }
 });
 
-test('a newer format is refused as such, and missing fields are damage', () => {
+test('a newer or older format is refused as such, and missing fields are damage', () => {
   const rows: [string, string][] = [
-    ['{"format":5}', 'NEWER_FORMAT'],
+    ['{"format":6}', 'NEWER_FORMAT'],
+    ['{"format":4,"privateKey":"00","incarnation":"a","membership":null}', 'OLDER_FORMAT'],
     ['{"format":3}', 'DAMAGED'],
     ['{"format":3,"privateKey":"00","incarnation":"a","membership":null,"fault":7}', 'DAMAGED'],
     ['{}', 'NEWER_FORMAT'],

@@ -12,6 +12,7 @@ import { QuorateError } from '../../base/errors.js';
 import type { Machine } from '../../machine/machine.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { type Reported, readWhole, wait } from '../offline/backup.js';
+import { withTemporaryStore } from '../offline/temporary-store.js';
 import { type EtcdSummary, etcdSummary } from './etcd-file.js';
 import { etcdStorage } from './etcd-storage.js';
 
@@ -36,12 +37,14 @@ export async function exportEtcd(
   process.once('exit', remove);
   try {
     await save(temporary);
-    const { machine } = await readWhole(temporary, reported);
+    return await withTemporaryStore(temporary, path.dirname(file), async (store) => {
+    const { machine } = await readWhole(temporary, reported, store);
     const written = await write(temporary, machine);
     await fs.promises.rename(temporary, file);
     await wait((done) => new NodeDisk().syncDirectory(path.dirname(path.resolve(file)), done));
     const { revision, streamCount: streams } = machine;
     return { ...etcdSummary({ file, ...written, revision }, machine), streams };
+});
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error;
     const message = `cannot write ${file}: ${error.message}; choose another disk`;

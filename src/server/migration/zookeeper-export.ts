@@ -17,6 +17,7 @@ import { configPath } from '../../machine/znodes/znode-path.js';
 import type { ReadableTree } from '../../machine/znodes/znodes.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { type Reported, readWhole, wait } from '../offline/backup.js';
+import { withTemporaryStore } from '../offline/temporary-store.js';
 import {
   adler32,
   fileHeader,
@@ -58,7 +59,8 @@ export async function exportZooKeeper(
     }
     process.once('exit', remove);
     await save(temporary);
-    const { machine } = await readWhole(temporary, reported);
+    return await withTemporaryStore(temporary, folder, async (store) => {
+    const { machine } = await readWhole(temporary, reported, store);
     const { tree, sessions } = machine.znodes;
     const { acls, hasTtlNodes } = surveyOf(tree);
     await fs.promises.writeFile(temporary, sealed(partsOf(machine, acls)), { flush: true });
@@ -70,6 +72,7 @@ export async function exportZooKeeper(
     await wait((done) => new NodeDisk().syncDirectory(below, done));
     const { count: znodes, ephemerals } = tree.totals;
     return { folder, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
+});
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error;
     const message = `cannot write ${folder}: ${error.message}; choose another folder`;

@@ -7,10 +7,12 @@
  */
 
 import { rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { pipe } from 'it-pipe';
 import { QuorateError } from '../../base/errors.js';
+import type { Store } from '../../base/store.js';
 import type { Machine } from '../../machine/machine.js';
 import { machineVersions } from '../../machine/versions.js';
 import type { Entry, Index } from '../../raft/types.js';
@@ -26,6 +28,7 @@ import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { TransferPart } from '../../wire/peer/transfer-position.js';
 import { finished, promised } from '../folder/disk-faults.js';
 import { newHash } from '../folder/snapshots.js';
+import { withTemporaryStore } from './temporary-store.js';
 
 const readDeps = { disk: new NodeDisk(), checksum: crc32, newHash };
 
@@ -84,9 +87,9 @@ export async function saveBackup(
   process.once('exit', interrupted);
   try {
     await pipe(sent.parts, (parts) => writeParts(writer, { ...sent, parts }, reported));
-    const { backup, machine } = await readWhole(writer.path, () => {});
+    const summary = await verifyBackup(writer.path, () => {}, plan.directory);
     await wait((done) => writer.settle(done));
-    return summaryOf(file, backup, machine);
+    return { ...summary, file };
   } catch (error) {
     await new Promise<void>((done) => writer.abandon(done));
     throw error;
@@ -95,10 +98,13 @@ export async function saveBackup(
   }
 }
 
-/** Reads a backup file to its end. @throws QuorateError when it is damaged or incomplete. */
-export async function verifyBackup(file: string, reported: Reported): Promise<BackupSummary> {
-  const { backup, machine } = await readWhole(file, reported);
-  return summaryOf(file, backup, machine);
+/** Reads a backup file to its end. @param parent the directory for a temporary store
+ * @throws QuorateError when it is damaged or incomplete. */
+export function verifyBackup(file: string, reported: Reported, parent = tmpdir()): Promise<BackupSummary> {
+  return withTemporaryStore(file, parent, async (store) => {
+    const { backup, machine } = await readWhole(file, reported, store);
+    return summaryOf(file, backup, machine);
+  });
 }
 
 async function writeParts(
@@ -122,10 +128,12 @@ async function writeParts(
 }
 
 /** Reads a backup with its state, and checks that no record is missing.
+ * @param store an empty one, for the rows of the machine. @default they stay in memory
  * @throws QuorateError when it is damaged or incomplete. */
 export async function readWhole(
   file: string,
   progress: Reported,
+  store?: Store,
 ): Promise<{ readonly backup: ReadBackup; readonly machine: Machine }> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
     const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
@@ -143,9 +151,10 @@ export async function readWhole(
       if (header.version > newest) {
         return `it needs state machine version ${header.version}, this program has ${newest}`;
       }
-      return machineSink(header, (restored) => {
+      const keep = (restored: Machine): void => {
         machine = restored;
-      });
+      };
+      return machineSink(header, keep, store);
     },
     progress,
   };

@@ -10,11 +10,12 @@
  */
 
 import * as fs from 'node:fs';
-import { hostname } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import { crc32 } from 'node:zlib';
 import { QuorateError } from '../../base/errors.js';
 import { revisionSkippedMax } from '../../base/limits.js';
 import { silentLog } from '../../base/log.js';
+import type { Store } from '../../base/store.js';
 import type { Machine } from '../../machine/machine.js';
 import {
   bumpedFloor,
@@ -38,6 +39,7 @@ import { newHash } from '../folder/snapshots.js';
 import type { EtcdSummary } from '../migration/etcd-file.js';
 import { importEtcd, isEtcdSnapshot } from '../migration/etcd-import.js';
 import { type BackupSummary, type Reported, readWhole, summaryOf, wait } from './backup.js';
+import { withTemporaryStore } from './temporary-store.js';
 
 /** What an empty data folder may contain besides our lock: a folder of the file system. */
 const nothingNames: ReadonlySet<string> = new Set(['lost+found']);
@@ -92,8 +94,10 @@ export function restoreBackup(
   words: RestoreWords,
   reported: Reported,
 ): Promise<RestoredCluster> {
-  const read = () => (isEtcdSnapshot(file) ? fromEtcd : fromBackup)(file, words, reported);
-  return restoreFrom(read, words, reported);
+  if (isEtcdSnapshot(file)) return restoreFrom(() => fromEtcd(file, words, reported), words, reported);
+  return withTemporaryStore(file, tmpdir(), (store) =>
+    restoreFrom(() => fromBackup(file, words, reported, store), words, reported),
+  );
 }
 
 /** Like `restoreBackup`, with the state that `read` returns. */
@@ -167,8 +171,8 @@ export interface Source<From = RestoredCluster['from']> {
   readonly backup: NewFolderOrder['backup'];
 }
 
-async function fromBackup(file: string, words: RestoreWords, reported: Reported): Promise<Source> {
-  const { backup, machine } = await readWhole(file, reported);
+async function fromBackup(file: string, words: RestoreWords, reported: Reported, store: Store | undefined): Promise<Source> {
+  const { backup, machine } = await readWhole(file, reported, store);
   const from = summaryOf(file, backup, machine);
   const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
   const names = { id: from.server, cluster: from.cluster };
