@@ -8,6 +8,7 @@ import { Audit } from '../front/base/audit.js';
 import type { Front } from '../front/base/front.js';
 import { ConsoleFront } from '../front/console/console-front.js';
 import type { Timeline } from '../front/console/timeline.js';
+import type { StoreFile } from '../front/etcd/etcd-context.js';
 import { GrpcFront } from '../front/grpc/grpc-front.js';
 import { HttpFront } from '../front/http/http-front.js';
 import { NativeFront } from '../front/native/native-front.js';
@@ -29,6 +30,7 @@ export interface FrontsDeps extends BackupSource {
   readonly security: Security;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
+  readonly store: () => StoreFile | null;
 }
 
 /** The front ends, and what they count. */
@@ -73,7 +75,10 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     heldBytesMax: memoryBudget(config.memoryBytesMax).clientBuffers,
     audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
-    apis: (backend) => [...apisOf(config, backend), adminServerOf(config, zooKeeper, backend)],
+    apis: (backend) => [
+      ...apisOf(config, backend, deps.store),
+      adminServerOf(config, zooKeeper, backend),
+    ],
     pages: (request, response, client) =>
       http.answers(request, response, client) || page.answers(request, response, client),
   });

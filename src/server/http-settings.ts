@@ -6,6 +6,7 @@ import { createHash, randomInt } from 'node:crypto';
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { etcdApi } from '../front/etcd/etcd-api.js';
+import type { StoreFile } from '../front/etcd/etcd-context.js';
 import type { Api, Backend } from '../front/grpc/api.js';
 import { quorateApi } from '../front/quorate/quorate-api.js';
 import { nodeClock } from '../transport/api/node-clock.js';
@@ -22,7 +23,11 @@ export function hashText(text: string): Uint8Array {
 }
 
 /** The APIs that a server offers by gRPC and JSON. */
-export function apisOf(config: ServerConfig, backend: Backend): readonly Api[] {
+export function apisOf(
+  config: ServerConfig,
+  backend: Backend,
+  storeFile: () => StoreFile | null,
+): readonly Api[] {
   const memory = memoryBudget(config.memoryBytesMax);
   const etcd = etcdApi(backend, {
     hash: hashText,
@@ -33,6 +38,7 @@ export function apisOf(config: ServerConfig, backend: Backend): readonly Api[] {
     watchMemoryMax: memory.clientBuffers,
     responseBytesMax: memory.response,
     storage: etcdStorage,
+    storeFile,
   });
   return [etcd, quorateApi(backend, config.recordBytesMax)];
 }

@@ -126,7 +126,8 @@ export async function startServer(
   let { secretFile } = config;
   const own = { log, server: () => server, secretFile: () => secretFile };
   const usages = (): readonly Usage[] => [...server.usages(), ...(auditFile?.usages() ?? [])];
-  const fronts = createFronts(config, { ...own, security, meters, timeline, sockets, usages });
+  const shared = { security, meters, timeline, sockets, usages, store: () => folder.store };
+  const fronts = createFronts(config, { ...own, ...shared });
   const { http } = fronts;
   const backups = scheduledBackups(config, own);
   const backupAt = backups === null ? undefined : (): number => backups.lastAt;

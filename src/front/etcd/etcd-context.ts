@@ -4,6 +4,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { StoreError } from '../../base/store.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
@@ -54,6 +55,15 @@ export interface EtcdOptions {
   /** Largest request that writes, bytes. */
   readonly requestBytesMax: number;
   readonly storage: EtcdStorage;
+  /** Returns null while this server has no store. @default the rows are not in a file */
+  readonly storeFile?: () => StoreFile | null;
+}
+
+/** The file of this server's store. */
+export interface StoreFile {
+  readonly sizes: { readonly fileBytes: number; readonly usedBytes: number };
+  /** Gives its free space back. Resolves to null, or to why it could not. */
+  shrink(): Promise<StoreError | null>;
 }
 
 /** The limits for a response that is encoded page by page, and for one that is encoded at once,

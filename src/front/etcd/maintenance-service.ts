@@ -4,7 +4,7 @@
 
 import { etcdVersion } from '../../base/etcd-version.js';
 import { memberReference } from '../../base/member-reference.js';
-import { GrpcFailure } from '../../grpc/grpc-status.js';
+import { GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
 import type { ValueOf, Writable } from '../../grpc/protobuf.js';
 import type { Alarm } from '../../machine/commands/cluster-commands.js';
@@ -45,7 +45,14 @@ export function maintenanceService(context: EtcdContext): Service {
 
     Alarm: unary(AlarmRequest, AlarmResponse, (request, call) => alarm(context, request, call)),
 
-    Defragment: unary(Empty, HeaderOnly, (_request, call) => call.reply({})),
+    Defragment: unary(Empty, HeaderOnly, (_request, call) => {
+      const shrunk = options.storeFile?.()?.shrink() ?? Promise.resolve(null);
+      void shrunk.then((error) => {
+        if (call.isOver) return;
+        if (error === null) call.reply({});
+        else call.fail({ code: statusCode.unavailable, message: `quorate: ${error.message}` });
+      });
+    }),
 
     // etcd's hash covers its whole file, which no other program can have.
     Hash: unary(Empty, HashResponse, (_request, call) => {
@@ -101,14 +108,16 @@ function statusOf(context: EtcdContext): Writable<typeof StatusResponse.fields> 
   );
   const { used = 0, limit = 0 } = replica.usages().find(({ name }) => name === 'state') ?? {};
   // `etcdctl endpoint status` divides by it.
-  const dbSize = Math.max(1, Math.ceil(used));
+  const dbSizeInUse = Math.max(1, Math.ceil(used));
+  // Tools compare these with the quota, and take their difference as what `defrag` would free.
+  const { fileBytes = 0, usedBytes = 0 } = options.storeFile?.()?.sizes ?? {};
   const raised = replica.state?.alarms ?? [];
   return {
     header: context.header(),
     version: etcdVersion,
     storageVersion,
-    dbSize,
-    dbSizeInUse: dbSize,
+    dbSize: dbSizeInUse + fileBytes - usedBytes,
+    dbSizeInUse,
     dbSizeQuota: limit,
     leader: leading?.listing.id ?? 0,
     raftIndex: commitIndex,

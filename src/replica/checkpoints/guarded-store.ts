@@ -28,6 +28,11 @@ export class GuardedStore implements Store {
     this.#store = store;
   }
 
+  /** For the upkeep of its files. Do not read rows from it. */
+  get engine(): Store {
+    return this.#store;
+  }
+
   get isDamaged(): boolean {
     return this.#damage !== null;
   }
@@ -59,6 +64,11 @@ export class GuardedStore implements Store {
   close(done: () => void): void {
     this.#isClosed = true;
     this.#store.close(done);
+  }
+
+  /** Reports damage that a scrub has found. */
+  reportDamage(message: string): void {
+    if (!this.#isClosed) this.#report(new StoreDamageError(message));
   }
 
   #read<T>(read: () => T): T {

@@ -44,6 +44,7 @@ import { Scrubber } from '../../storage/offline/scrubber.js';
 import { openIncoming } from '../../storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../storage/snapshots/installing.js';
 import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
+import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import { generatePeerKey } from '../../transport/api/peer-key.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
@@ -54,6 +55,7 @@ import { PreparedLog, removePrepared } from './prepared-log.js';
 import { refuseRanTwice } from './ran-twice.js';
 import { segmentBytesFor } from './segment-bytes.js';
 import { newHash, removeState, withState } from './snapshots.js';
+import { storeScrub } from './store-scrub.js';
 
 /** The folder and its expected owner. */
 export interface FolderOptions {
@@ -171,6 +173,8 @@ interface OpenFolderDeps extends HeldDeps {
 export class OpenFolder implements DataFolder, BootstrapStore {
   /** What this incarnation has signed to create a cluster with others; null: nothing. */
   readonly signed: SignedBootstrap | null;
+  /** The store that was opened last. It may be closed by now. */
+  store: LmdbStore | null = null;
   /** Last known addresses of peers, as the previous run saved them. */
   addresses: readonly PeerAddresses[];
   /** Size of a segment of its log, bytes. */
@@ -417,8 +421,12 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   /** Adds the scrubber, which checks the files of a log while it is in use. */
   #readOver(opened: OpenedLog): OpenedLog {
     const { path, scrubBytesPerSecond: bytesPerSecond = 0 } = this.#options;
-    const { disk, clock } = this.#deps;
-    const scrub = new Scrubber(path, { bytesPerSecond }, { disk, checksum, newHash, clock });
+    const { disk, clock, log } = this.#deps;
+    const { engine } = opened.state.store;
+    assert(engine instanceof LmdbStore, 'a data directory has a store on disk');
+    this.store = engine;
+    const store = storeScrub(engine, opened.state.store, log);
+    const scrub = new Scrubber(path, { bytesPerSecond }, { disk, checksum, newHash, clock, store });
     return { ...opened, scrub };
   }
 

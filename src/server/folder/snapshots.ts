@@ -52,7 +52,7 @@ export async function withState(
   const { newest: newestVersion } = machineVersions;
   const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });
   const moved = (index: number, bytes: number): void => reading.moved({ index, bytes });
-  const directory = storeDirectory(data);
+  const directory = storeDirectory(data, log);
   const sources = { clusterId, recovered, snapshots, directory, newestVersion, log, moved };
   try {
     const state = await promised<OpenedState>((done) => openState(sources, done));
@@ -71,12 +71,17 @@ export async function removeState(data: string): Promise<void> {
   }
 }
 
-function storeDirectory(data: string): StoreDirectory {
+function storeDirectory(data: string, log: Log): StoreDirectory {
   const path = `${data}/${storeName}`;
   const open = async () => {
     fs.mkdirSync(path, { recursive: true, mode: 0o700 });
     syncFolder(data);
-    return await openStore(path);
+    return await openStore(path, {
+      onVerify: () => log.warn({ path }, 'verifying the store, because this server keeps crashing'),
+      onShrink: (before, after) => {
+        log.info({ from: before.fileBytes, to: after.fileBytes }, 'the store has given space back');
+      },
+    });
   };
   return {
     // The callbacks run outside the promise, so that what they throw is an ordinary exception.

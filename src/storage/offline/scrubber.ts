@@ -1,6 +1,7 @@
 /**
  * Checks files of a running server that are no longer written to: all segments but the newest, the
- * archive, snapshots. Most are not read for months, and disks lose data silently. The scrubber
+ * archive, snapshots. Then it has the store checked.
+ * Most are not read for months, and disks lose data silently. The scrubber
  * reads small pieces at a limited rate, to not slow down the server. It finds the files on disk
  * alone and locks nothing. A file that disappears meanwhile was no longer needed.
  *
@@ -52,12 +53,21 @@ export interface ScrubPace {
   readonly roundMillis?: number;
 }
 
+/** Scrubs the store, and reports its damage by itself. @returns a function that stops it */
+export type StoreScrub = (
+  bytesPerSecond: number,
+  onProgress: (bytes: number) => void,
+  done: () => void,
+) => () => void;
+
 /** Dependencies of a scrubber. */
 export interface ScrubberDeps {
   readonly disk: Disk;
   readonly checksum: Checksum;
   readonly newHash: NewHash;
   readonly clock: Clock;
+  /** @default the store is not scrubbed */
+  readonly store?: StoreScrub | undefined;
 }
 
 export class Scrubber implements Scrub {
@@ -74,6 +84,7 @@ export class Scrubber implements Scrub {
   #total = 0;
   #rounds = 0;
   #hasFound = false;
+  #stopStore: (() => void) | null = null;
 
   /** @param directory the data folder. */
   constructor(directory: string, pace: ScrubPace, deps: ScrubberDeps) {
@@ -97,6 +108,7 @@ export class Scrubber implements Scrub {
   stop(): void {
     this.#listener = null;
     this.#timer?.cancel();
+    this.#stopStore?.();
     this.#readOn(stopped);
   }
 
@@ -115,10 +127,19 @@ export class Scrubber implements Scrub {
         disk.list(`${this.#directory}/${snapshotsFolder}`, (_error, snapshots) => {
           const kept = snapshots.filter((name) => name.endsWith('.snapshot'));
           const steps = [...files, ...kept.map((name) => this.#snapshot(name))];
-          inSequence(steps, () => this.#ended(beganAt));
+          inSequence(steps, () => this.#scrubStore(() => this.#ended(beganAt)));
         });
       });
     });
+  }
+
+  #scrubStore(done: () => void): void {
+    const { store } = this.#deps;
+    if (store === undefined || this.#listener === null) return done();
+    const onProgress = (bytes: number): void => {
+      this.#bytes += bytes;
+    };
+    this.#stopStore = store(this.#pace.bytesPerSecond, onProgress, done);
   }
 
   #ended(beganAt: number): void {

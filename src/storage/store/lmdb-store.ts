@@ -34,6 +34,8 @@ import {
 } from './verifier.js';
 import { WriterThread } from './writer-thread.js';
 
+const closed: StoreError = { code: 'ABORT_ERR', message: 'the store is closed; try again' };
+
 /** How to open a store. */
 export interface StoreOptions {
   /** Changes nothing in the directory. The store must exist, and no process may write it. */
@@ -175,7 +177,8 @@ export class LmdbStore implements Store {
    * @returns null if they are intact. Otherwise the code is DAMAGED, or says why the scrub ended.
    */
   scrub(options: VerifyOptions = {}): Promise<StoreError | null> {
-    assert(this.#scrubbing === null && this.#closed === null, 'an open store runs one scrub');
+    assert(this.#scrubbing === null, 'a store runs one scrub at a time');
+    if (this.#closed !== null) return Promise.resolve(closed);
     const signal = AbortSignal.any([this.#closing.signal, options.signal ?? this.#closing.signal]);
     const progress = noProgress();
     this.#scrubbed = progress;
@@ -245,7 +248,7 @@ export class LmdbStore implements Store {
 
   async #close(): Promise<void> {
     clearInterval(this.#timer);
-    this.#closing.abort(toThrow({ code: 'ABORT_ERR', message: 'the store is closed' }));
+    this.#closing.abort(toThrow(closed));
     await Promise.all([this.#writing, this.#shrinking, this.#scrubbing]);
     for (const snapshot of this.#snapshots) snapshot.end();
     // All batches are on disk, so a failure here loses nothing.

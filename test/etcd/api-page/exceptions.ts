@@ -51,7 +51,8 @@ export const testedElsewhere: Readonly<Record<string, readonly [string, string]>
 
 const limit = 'In a transaction, or if it is not sorted by key, a range has at most 100,000 keys.';
 const previous = 'A write fails if its previous values have more than 4 MiB.';
-const memory = 'It is the size of the data, not of a file.';
+const memory =
+  "It is the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
 
 /** These work, but not always like etcd. */
 export const different: Readonly<Record<string, string>> = {
