@@ -21,7 +21,7 @@ const anything: unknown = new Proxy(() => undefined, {
   get: (_, name) => (name === Symbol.toPrimitive ? () => 1 : anything),
   apply: () => anything,
 });
-const apis = apisOf(anything as ServerConfig, anything as Backend);
+const apis = apisOf(anything as ServerConfig, anything as Backend, () => null);
 
 const methods = new Map<string, Method>(
   apis

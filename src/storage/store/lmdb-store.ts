@@ -236,7 +236,7 @@ export class LmdbStore implements Store {
       return true;
     };
     for (let isComplete = false; !isComplete; ) isComplete = await this.#writersTurn(copySlice);
-    this.#options.onShrink?.(before, this.#sizes);
+    if (this.#sizes.fileBytes < before.fileBytes) this.#options.onShrink?.(before, this.#sizes);
     // The old file is removed in a turn of its own.
     await this.#turns;
   }
