@@ -7,6 +7,7 @@
 // time limit: 180 s
 
 import { execFile, execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -33,7 +34,7 @@ const npmHost = createRegistry();
 
 test.before(async () => {
   await npm(root, 'pack', '--ignore-scripts', '--pack-destination', folder);
-  npmHost.listen(0, '127.0.0.1');
+  await once(npmHost.listen(0, '127.0.0.1'), 'listening');
   await install(app, packed);
 });
 test.after(async () => {
