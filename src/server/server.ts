@@ -544,7 +544,7 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
     segmentBytes,
     checkpoints: {
       logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
-      unwrittenBytesMax: memory.uncommitted,
+      unwrittenBytesMax: memory.logTail,
     },
     transferBytesPerSecond: config.snapshotBytesPerSecond,
     versions: machineVersions,
