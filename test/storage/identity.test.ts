@@ -107,12 +107,12 @@ test('a newer or older format is refused as such, and missing fields are damage'
   const rows: [string, string][] = [
     ['{"format":6}', 'NEWER_FORMAT'],
     ['{"format":4,"privateKey":"00","incarnation":"a","membership":null}', 'OLDER_FORMAT'],
-    ['{"format":3}', 'DAMAGED'],
-    ['{"format":3,"privateKey":"00","incarnation":"a","membership":null,"fault":7}', 'DAMAGED'],
+    ['{"format":5}', 'DAMAGED'],
+    ['{"format":5,"privateKey":"00","incarnation":"a","membership":null,"fault":7}', 'DAMAGED'],
     ['{}', 'NEWER_FORMAT'],
-    ['{"format":1}', 'DAMAGED'],
-    ['{"format":1,"privateKey":"0g","incarnation":"a","membership":null}', 'DAMAGED'],
-    ['{"format":1,"privateKey":"00","incarnation":"a","membership":{}}', 'DAMAGED'],
+    ['{"format":5}', 'DAMAGED'],
+    ['{"format":5,"privateKey":"0g","incarnation":"a","membership":null}', 'DAMAGED'],
+    ['{"format":5,"privateKey":"00","incarnation":"a","membership":{}}', 'DAMAGED'],
     [withFormer('{}'), 'DAMAGED'],
     [withFormer('{"clusterId":"c","memberId":1,"log":"../x"}'), 'DAMAGED'],
     ['[1]', 'NEWER_FORMAT'],
@@ -151,7 +151,7 @@ test('an address book comes back; one that cannot be read is empty, with a warni
 });
 
 function withFormer(former: string): string {
-  return `{"format":2,"privateKey":"00","incarnation":"a","membership":null,"former":${former}}`;
+  return `{"format":5,"privateKey":"00","incarnation":"a","membership":null,"former":${former}}`;
 }
 
 test.run();
