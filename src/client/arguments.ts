@@ -66,7 +66,9 @@ import type {
   ReadOptions,
   RemoveOptions,
   RetentionLimits,
+  SameStreamOptions,
   SealOptions,
+  StreamChangeOptions,
   StreamOptions,
   StreamReadOptions,
   StreamsOptions,
@@ -173,6 +175,8 @@ const waiting = { ...limits, ...standing, waitMillis: optional(patience) };
 
 const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);
+const sameStream = { streamId: stated(count) };
+const changeOptions = optionsOf<StreamChangeOptions>()({ ...ofStream, ...sameStream });
 const once = {
   idempotencyKey: stated(line(1, idempotencyTextBytesMax)),
   idempotencyMillis: optional(ttl, idempotencyMillisDefault),
@@ -203,6 +207,7 @@ export const takes = {
     options: optionsOf<ReadOptions>()({
       ...reading,
       ...ofStream,
+      ...sameStream,
       from: optional(count),
       since: optional(moment),
       key: stated(recordKey),
@@ -214,6 +219,7 @@ export const takes = {
   follow: call({
     options: optionsOf<FollowOptions>()({
       stream: optional(streamName),
+      ...sameStream,
       from: optional(count),
       key: stated(recordKey),
       prefix: stated(beginOfName),
@@ -249,16 +255,20 @@ export const takes = {
       limit: optional(count, 1000),
     }),
   }),
-  seal: call({ options: optionsOf<SealOptions>()({ ...ofStream, view: stated(count) }) }),
-  openView: call({ after: count, options: streamOptions }),
-  trim: call({ beforeSeq: count, options: streamOptions }),
+  seal: call({ options: optionsOf<SealOptions>()({ ...ofStream, ...sameStream, view: stated(count) }) }),
+  openView: call({ after: count, options: changeOptions }),
+  trim: call({ beforeSeq: count, options: changeOptions }),
+  deleteStream: call({
+    stream: streamName,
+    options: optionsOf<CallOptions & SameStreamOptions>()({ ...limits, ...sameStream }),
+  }),
   setRetention: call({
     limits: objectOf<RetentionLimits>()({
       recordsMax: stated(count, null),
       bytesMax: stated(count, null),
       ageMillisMax: stated(count, null),
     }),
-    options: streamOptions,
+    options: changeOptions,
   }),
   get: call({
     key,

@@ -5,9 +5,9 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Questions } from '../front/console/messages.js';
-import { Answer, Badge, Empty, Facts, Table } from './parts.js';
+import { Answer, Badge, Confirm, Empty, Facts, Table, useMayWrite } from './parts.js';
 import { go, href, hrefWith, useRoute } from './route.js';
-import { useLive } from './server.js';
+import { act, useLive } from './server.js';
 import { bytesOf, counted, moment, number, shown, size, textOf } from './text.js';
 import { Value } from './value-view.js';
 
@@ -100,6 +100,7 @@ function Stream({ name }: { readonly name: string }): VNode {
         )}
       </div>
       {records.value && <About of={records.value} />}
+      {records.value && <Deletion name={name} id={records.value.state.id} />}
       <form class="toolbar" onSubmit={jump}>
         <input name="seq" type="number" min={1} aria-label="Sequence number" placeholder="Number" />
         <input name="time" type="datetime-local" step={1} aria-label="Time" />
@@ -107,6 +108,29 @@ function Stream({ name }: { readonly name: string }): VNode {
       </form>
       <Answer to={records}>{(value) => <RecordList of={value} />}</Answer>
     </section>
+  );
+}
+
+/** It deletes the stream that was shown when the dialog opened, never a later one of its name. */
+function Deletion({ name, id }: { readonly name: string; readonly id: number }): VNode | null {
+  const [chosenId, setChosenId] = useState<number | null>(null);
+  if (!useMayWrite()) return null;
+  const run = async (): Promise<string> => {
+    const line = await act('deleteStream', { stream: textOf(name) ?? '', id: chosenId ?? 0 });
+    go({ stream: '', seq: '', time: '' });
+    return line;
+  };
+  return (
+    <div class="buttons">
+      <button type="button" onClick={() => setChosenId(id)}>
+        Delete stream
+      </button>
+      {chosenId !== null && (
+        <Confirm title={`Delete ${shown(name)}?`} verb="Delete" isDangerous run={run} close={() => setChosenId(null)}>
+          <p>Its records and consumer groups are deleted, and programs that follow it get an error. It cannot be undone.</p>
+        </Confirm>
+      )}
+    </div>
   );
 }
 

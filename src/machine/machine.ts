@@ -65,14 +65,16 @@ import type {
   PolicyState,
   StateRow,
   Tombstone,
-  TrimRow,
+  Trim,
 } from './snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from './state-part.js';
 import { StateWeight } from './state-weight.js';
 import { Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
-import type { SeqRange } from './streams/record-keys.js';
+import type { DeletedStreams } from './streams/deleted-streams.js';
+import type { KeyQuery } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
+import { StreamTable } from './streams/stream-table.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
 import { firstVersion } from './versions.js';
@@ -110,6 +112,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly store: KeyValues;
   readonly keys: KeyTransactions;
   readonly sessions = new Sessions();
+  readonly streamTable: StreamTable;
   readonly streams: Streams;
   readonly groups: Groups;
   readonly idempotency: Idempotency;
@@ -127,13 +130,14 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     this.leases = new Leases(this);
     this.store = new KeyValues(this.leases, this.policy);
     this.keys = new KeyTransactions(this.store, this);
+    this.streamTable = new StreamTable(rows);
     this.streams = new Streams(this);
     this.groups = new Groups(this);
     this.idempotency = new Idempotency(this);
     this.znodes = new Znodes(this);
     this.auth = new Auth(this, (name) => this.stored.of(name));
     this.stored = new StoredBytes(this);
-    this.timed = [this.groups, this.idempotency, this.znodes];
+    this.timed = [this.streams, this.groups, this.idempotency, this.znodes];
   }
 
   /** The parts of an empty state: they contain only the configuration of `base`.
@@ -248,11 +252,10 @@ export class Machine {
     this.#advance(meta);
   }
 
-  /** The bounds of a stream: its first kept record (`nextSeq` when it has none) and the sequence of
-   * the next one. Null: the stream does not exist. */
-  stream(name: string): { readonly firstSeq: number; readonly nextSeq: number } | null {
+  /** The id and the bounds of a stream. Null: it does not exist. */
+  stream(name: string): Pick<StreamState, 'id' | 'firstSeq' | 'nextSeq'> | null {
     const stream = this.#parts.streams.find(name);
-    return stream === undefined ? null : { firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
+    return stream === undefined ? null : { id: stream.id, firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
   }
 
   /** The state of a stream; null: it does not exist. */
@@ -276,27 +279,28 @@ export class Machine {
 
   /** Finds the kept records of a key within a range of sequences, ascending: the first `limit`, or
    * with `backwards` the last. */
-  locateKey(
-    stream: string,
-    asked: { key: string; range: SeqRange; limit: number; backwards: boolean },
-  ): readonly RecordPlace[] {
-    const { key, range, limit, backwards } = asked;
-    return this.#parts.streams.find(stream)?.locateKey(key, range, limit, backwards) ?? [];
+  locateKey(stream: string, query: KeyQuery): readonly RecordPlace[] {
+    return this.#parts.streams.find(stream)?.locateKey(query) ?? [];
   }
 
   /** The last trim of a stream; null: there was none. */
-  lastTrim(stream: string): TrimRow | null {
+  lastTrim(stream: string): Trim | null {
     return this.#parts.streams.find(stream)?.lastTrim ?? null;
   }
 
   /** The names of all streams that begin with `prefix`. */
-  streamNames(prefix: string): Iterable<string> {
+  streamNames(prefix: string): IterableIterator<string> {
     return this.#parts.streams.names(prefix);
   }
 
-  /** The names of the streams that have got records since the last call. */
-  takeGrown(): readonly string[] {
-    return this.#parts.streams.takeGrown();
+  /** The names of the streams that have got records or were deleted since the last call. */
+  takeChangedStreams(): readonly string[] {
+    return this.#parts.streams.takeChanged();
+  }
+
+  /** The last deletions of streams, read-only. */
+  get deletedStreams(): Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'> {
+    return this.#parts.streams.deletions;
   }
 
   /** The consumer groups, read-only. */
@@ -330,7 +334,7 @@ export class Machine {
 
   /** Estimates the memory that the state takes, now and after later changes. */
   weigh(): StateWeight {
-    return new StateWeight(this.#all(), this.#parts.streams);
+    return new StateWeight(this.#all());
   }
 
   /** Begins to read a range of keys. The caller must run the first step at once. */
@@ -489,6 +493,10 @@ export class Machine {
     if (fault !== null) return refusedWith(meta, fault);
     const { idempotency } = this.#parts;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
+    if (command.op === 'consume') {
+      const { groups, stored } = this.#parts;
+      return groups.apply(meta, command, caller !== null && stored.isFull(caller.name));
+    }
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     return part.apply(meta, command as never);
   }

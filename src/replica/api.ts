@@ -51,6 +51,8 @@ export type CommandOutcome =
 /** Records read from a stream. */
 export interface RecordsRead {
   readonly records: readonly StreamRecord[];
+  /** The stream's id; 0: it does not exist. */
+  readonly streamId: number;
   /** The stream's next sequence number at the time of the read. */
   readonly nextSeq: number;
   /** The first available record at that time. */

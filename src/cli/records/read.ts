@@ -35,7 +35,7 @@ export async function readRecords(context: CommandContext, words: ReadWords): Pr
   const { client, timeoutMillis, timeoutMillisEach } = context;
   const { stream, key, backwards, consistency } = words;
   let left = words.limit ?? Number.POSITIVE_INFINITY;
-  let start: { from?: number; since?: number } =
+  let start: { from?: number; since?: number; streamId?: number } =
     words.sinceMillis === null ? place(words.from) : { since: words.sinceMillis };
   // The first answer contains the end of the stream; later records were not requested.
   let end: number | null = null;
@@ -52,14 +52,14 @@ export async function readRecords(context: CommandContext, words: ReadWords): Pr
     left -= page.records.length;
     const next = backwards ? last.seq - 1 : last.seq + 1;
     if (backwards ? next < page.firstSeq : next >= end) return;
-    start = { from: next };
+    start = { from: next, streamId: page.streamId };
   }
 }
 
 /** Prints existing and new records, until Ctrl-C or until `limit` is reached. */
 export async function followRecords(
   context: CommandContext,
-  words: Pick<ReadWords, 'from' | 'limit'> & Pick<FollowOptions, 'stream' | 'key' | 'prefix'>,
+  words: Pick<ReadWords, 'from' | 'limit'> & Pick<FollowOptions, 'stream' | 'streamId' | 'key' | 'prefix'>,
   show = showTimed,
 ): Promise<void> {
   const { client, json, interrupt } = context;
@@ -111,6 +111,7 @@ export async function query(context: CommandContext, options: QueryOptions): Pro
   let from = options.from;
   let left = options.limit ?? Number.POSITIVE_INFINITY;
   let isFirst = true;
+  let same: { readonly streamId?: number } = {};
   // The first answer contains the end of the log; only --follow prints later records.
   let end = Number.POSITIVE_INFINITY;
   while (isFirst || (left > 0 && (from ?? 0) < end)) {
@@ -118,7 +119,8 @@ export async function query(context: CommandContext, options: QueryOptions): Pro
     const limit = Math.max(1, Math.min(left, pageRecords));
     const timeout = isFirst ? timeoutMillis : timeoutMillisEach;
     const options = { stream, limit, consistency, timeoutMillis: timeout } as const;
-    const page: ReadResult = await client.read({ ...options, ...place(from) });
+    const page: ReadResult = await client.read({ ...options, ...same, ...place(from) });
+    if (page.streamId !== 0) same = { streamId: page.streamId };
     if (isFirst) {
       end = page.nextSeq;
       if (!json) print(headLine(page));
@@ -132,7 +134,7 @@ export async function query(context: CommandContext, options: QueryOptions): Pro
     if (last === undefined) break;
   }
   if (!options.follow || left === 0) return;
-  await followRecords(context, { stream, from, limit: Number.isFinite(left) ? left : null }, show);
+  await followRecords(context, { stream, ...same, from, limit: Number.isFinite(left) ? left : null }, show);
 }
 
 /** The number of records; and where they begin, if older ones were trimmed. */

@@ -244,10 +244,18 @@ async function onStream(
 export function addStream(program: Command): void {
   const stream = program
     .command('stream')
-    .description('list, seal and trim streams, and set their retention');
+    .description('list, seal, trim and delete streams, and set their retention');
   addLooks(stream);
   addViews(stream);
   addKeeping(stream);
+  stream
+    .command('delete')
+    .argument('<name>', 'name of the stream', readName)
+    .description('delete a stream with its records and groups')
+    .addHelpText('after', examples('stream delete orders'))
+    .action((name: string, _flags: unknown, command: Command) =>
+      onStream(command, (commands, context) => commands.deleteStream(context, name)),
+    );
 }
 
 /** Adds the subcommands that only read. */

@@ -1,6 +1,6 @@
 /**
- * `quorate stream …`: shows streams, seals and trims them, opens views, and sets the retention.
- * Each change prints the new state of the stream.
+ * `quorate stream …`: shows streams, seals, trims and deletes them, opens views, and sets the
+ * retention. Each change prints the new state of the stream.
  */
 
 import { formatDuration } from '../../base/units.js';
@@ -92,6 +92,13 @@ export async function trim(
   const { client, timeoutMillis } = context;
   const { state } = await client.trim(beforeSeq, { stream: name, timeoutMillis });
   report(context, name, state, `the oldest record is now ${state.firstSeq}`);
+}
+
+/** Deletes a stream. */
+export async function deleteStream({ client, json, timeoutMillis }: CommandContext, name: string): Promise<void> {
+  const { records, groups } = await client.deleteStream(name, { timeoutMillis });
+  if (json) printJson({ deleted: name, records, groups });
+  else print(`deleted the stream "${printable(name)}" (records: ${records}, groups: ${groups})`);
 }
 
 /** Sets the retention of a stream. */

@@ -48,8 +48,8 @@ export interface ConsumerDeps {
   readonly clock: Clock;
   readonly lease: Lease;
   consume(command: Omit<Consume, 'op' | 'tag'>): Promise<Delivered>;
-  /** Reads consecutive records, at least one. */
-  read(from: number, limit: number): Promise<readonly StreamRecord[]>;
+  /** Reads consecutive records, at least one, of the stream that existed at a log entry. */
+  read(from: number, limit: number, existedAt: number): Promise<readonly StreamRecord[]>;
   /** Executes operations in one transaction. */
   write(ops: readonly KeyOp[]): Promise<unknown>;
   /** Calls `then` once, when the group may have a record. @returns a function that cancels it. */
@@ -60,6 +60,8 @@ export interface ConsumerDeps {
 export interface Delivered {
   readonly seqs: readonly number[];
   readonly deliveries: number;
+  /** The command's log entry. */
+  readonly index: number;
 }
 
 /** The results that the next command carries. */
@@ -116,6 +118,8 @@ export class Consumer {
   #finishedAt = 0;
   /** The last command delivered a record again: get no other before a handler is free. */
   #isCareful = false;
+  /** The cluster has rejected a request because of a limit: ask again with results, or later. */
+  #isAtLimit = false;
 
   constructor(
     settings: ConsumerSettings,
@@ -222,6 +226,7 @@ export class Consumer {
   /** How many more records it should ask for. */
   get #wanted(): number {
     if (this.#isStopping || this.#cancelWait !== null) return 0;
+    if (this.#isAtLimit && this.#results.size === 0) return 0;
     const nowMillis = this.#deps.clock.monotonicMillis();
     const periods = (nowMillis - this.#countedAt) / prefetchMillis;
     if (periods >= 1) {
@@ -258,6 +263,11 @@ export class Consumer {
     const { clock } = this.#deps;
     const sentAt = clock.monotonicMillis();
     const delivered = await this.#exchange(results, limit);
+    this.#isAtLimit = delivered === null;
+    if (delivered === null) {
+      this.#isSending = false;
+      return this.#continue();
+    }
     await this.#receive(delivered);
     // Time in which all handlers wait for the cluster does not count. Otherwise a slow cluster
     // would make fast jobs look slow, and each would need a command of its own.
@@ -275,7 +285,8 @@ export class Consumer {
     this.#sendSoon();
   }
 
-  async #exchange(results: Results, limit: number): Promise<Delivered> {
+  /** @returns null if a limit keeps further records from this consumer */
+  async #exchange(results: Results, limit: number): Promise<Delivered | null> {
     const { stream, group, deleteAcknowledged: trims } = this.#settings;
     const { acknowledged, returned, retries } = results;
     const asked = { stream, group, lease: this.#deps.lease.id, createAt: null, trims, limit };
@@ -284,28 +295,30 @@ export class Consumer {
       results.resolve();
       return delivered;
     } catch (error) {
+      const code = error instanceof QuorateError ? error.code : null;
+      if (results.size === 0 && (code === 'TOO_LARGE' || code === 'STATE_FULL')) return null;
       results.reject(error);
       throw error;
     }
   }
 
   /** Reads the delivered records from the server. */
-  async #receive({ seqs, deliveries }: Delivered): Promise<void> {
+  async #receive({ seqs, deliveries, index }: Delivered): Promise<void> {
     if (seqs.length === 0) return;
     this.#isCareful = deliveries > 1;
     const nowMillis = this.#deps.clock.monotonicMillis();
-    const runs = await Promise.all(runsOf(seqs).map(([from, end]) => this.#read(from, end)));
+    const runs = await Promise.all(runsOf(seqs).map(([from, end]) => this.#read(from, end, index)));
     for (const record of runs.flat()) {
       this.#prefetched.push(new Delivery(this, record, deliveries, nowMillis));
     }
     if (this.#isStopping) this.#returnPrefetched(Number.POSITIVE_INFINITY);
   }
 
-  async #read(first: number, end: number): Promise<readonly StreamRecord[]> {
+  async #read(first: number, end: number, index: number): Promise<readonly StreamRecord[]> {
     const records: StreamRecord[] = [];
     for (let seq = first; seq < end; ) {
       try {
-        const page = await this.#deps.read(seq, end - seq);
+        const page = await this.#deps.read(seq, end - seq, index);
         records.push(...page);
         seq += page.length;
       } catch (error) {
@@ -338,7 +351,8 @@ export class Consumer {
       if (delivery.lose(new QuorateError('FENCED', message))) void this.retry(delivery, 0);
     }
     this.#returnPrefetched(nowMillis - checkMillis);
-    if (this.#results.size > 0) this.hurry();
+    if (this.#results.size > 0 || this.#isAtLimit) this.hurry();
+    this.#isAtLimit = false;
     this.#check = clock.after(checkMillis, () => this.#checkTimes());
   }
 

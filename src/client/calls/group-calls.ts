@@ -144,9 +144,9 @@ export abstract class GroupCalls extends LockCalls {
         const order = { op: 'txn', compares: [], success, failure: [] } as const;
         return this.write(() => ({ order, options: defaultLimits, result: (reply) => reply }));
       },
-      read: async (seq, limit) => {
+      read: async (seq, limit, existedAt) => {
         // The server has applied the delivery, and so the records: the read needs no leader.
-        const range = { from: { seq }, backwards: false, limit, bytesMax: 0 };
+        const range = { from: { seq }, backwards: false, limit, bytesMax: 0, existedAt };
         const question = { type: 'read', stream, range, consistency: 'stale' } as const;
         const { records } = await this.ask(question, 'records', limits);
         lease.signal.throwIfAborted();

@@ -141,9 +141,12 @@ export abstract class KeyCalls extends StreamCalls {
     const read = takes.txn.options(options);
     const { fence } = read;
     const txn = takes.txn.transaction(transaction);
-    const order = fenced(txn, fence);
+    const order = this.fenceOrigins.tied(fenced(txn, fence));
     if (!isReadOnly(order)) {
-      const result = fence === undefined ? wasTransaction : wasFenced;
+      const result = (reply: DoneReply) => {
+        this.fenceOrigins.accepted(order, reply, reply.index);
+        return fence === undefined ? wasTransaction(reply) : wasFenced(reply);
+      };
       return await this.write(() => ({
         order: once(order, read, 'txn', ''),
         options: read,

@@ -160,6 +160,7 @@ export const appendOpOptions = {
   ),
   fence: stated(either(count, appendClaim)),
   view: stated(count),
+  streamId: stated(count),
 };
 
 const appendWords = optionsOf<AppendOpOptions>()(appendOpOptions);
@@ -167,7 +168,7 @@ const appendWords = optionsOf<AppendOpOptions>()(appendOpOptions);
 /** The operation that appends records. */
 export function appendOp(
   records: readonly Uint8Array[],
-  { stream, key: named, delayMillis, expectSeq, fence, view }: ReturnType<typeof appendWords>,
+  { stream, key: named, delayMillis, expectSeq, fence, view, streamId }: ReturnType<typeof appendWords>,
 ): AppendOp {
   const op: AppendOp = {
     op: 'append',
@@ -176,7 +177,7 @@ export function appendOp(
     ...(named !== undefined && { key: named }),
     ...(delayMillis > 0 && { delayMillis }),
   };
-  if (expectSeq === undefined && fence === undefined && view === undefined) return op;
+  if ((expectSeq ?? fence ?? view ?? streamId) === undefined) return op;
   if (typeof expectSeq === 'object' && named === undefined) {
     throw wrong('cannot have lastOfKey without the option key', 'expectSeq');
   }
@@ -186,6 +187,7 @@ export function appendOp(
       : { expectSeq: expectSeq ?? null }),
     ...(typeof fence === 'object' ? { fence: null, claim: fence } : { fence: fence ?? null }),
     view: view ?? null,
+    ...(streamId !== undefined && { existedAt: streamId }),
   };
   return { ...op, conditions };
 }

@@ -5,7 +5,7 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { once } from '../../machine/commands/built-commands.js';
-import type { StreamChange, StreamState } from '../../machine/commands/commands.js';
+import type { SameStream, StreamChange, StreamState } from '../../machine/commands/commands.js';
 import type { ReadRange } from '../../wire/client/client-messages.js';
 import { takes } from '../arguments.js';
 import type { DoneReply } from '../link/backlog.js';
@@ -23,12 +23,16 @@ import type {
   SealOptions,
   StreamChanged,
   StreamFollow,
-  StreamOptions,
+  StreamChangeOptions,
+  StreamDeleted,
+  SameStreamOptions,
+  CallOptions,
   StreamReadOptions,
   StreamsOptions,
   StreamsResult,
 } from '../types/calls.js';
-import { Caller } from './caller.js';
+import { Caller, type Write } from './caller.js';
+import { FenceOrigins } from './fence-origins.js';
 import { appendOp } from './key-ops.js';
 
 /** A larger record gets a command of its own: sharing would save nothing, and an error of its size
@@ -37,16 +41,19 @@ const sharedRecordBytesMax = 4096;
 
 /** Calls about streams. */
 export abstract class StreamCalls extends Caller {
+  /** @internal */
+  protected readonly fenceOrigins = new FenceOrigins();
+
   /** Appends one record. Rejects with CONFLICT, FENCED or SEALED when a condition does not hold. */
   append(data: Data, options?: AppendOptions): Promise<AppendResult> {
     return this.write(() => {
       const record = takes.append.data(data);
       const read = takes.append.options(options);
       const { stream } = read;
-      const order =
-        record.length <= sharedRecordBytesMax && mayShare(read)
-          ? ({ op: 'record', stream, record: record === data ? copied(record) : record } as const)
-          : once(appendOp([record], read), read, 'append', stream);
+      if (record.length > sharedRecordBytesMax || !mayShare(read)) {
+        return this.#append([record], read, appended);
+      }
+      const order = { op: 'record', stream, record: record === data ? copied(record) : record } as const;
       return { order, options: read, result: appended };
     });
   }
@@ -56,8 +63,7 @@ export abstract class StreamCalls extends Caller {
     return this.write(() => {
       const records = takes.appendBatch.batch(batch);
       const read = takes.appendBatch.options(options);
-      const order = once(appendOp(records, read), read, 'append', read.stream);
-      return { order, options: read, result: appendedBatch };
+      return this.#append(records, read, appendedBatch);
     });
   }
 
@@ -68,13 +74,14 @@ export abstract class StreamCalls extends Caller {
     const { stream, consistency } = read;
     const question = { type: 'read', stream, range: rangeOf(read), consistency } as const;
     const reply = await this.ask(question, 'records', read);
-    const { records, nextSeq, firstSeq, complete } = reply;
-    return { records, nextSeq, firstSeq, complete };
+    const { records, streamId, nextSeq, firstSeq, complete } = reply;
+    return { records, streamId, nextSeq, firstSeq, complete };
   }
 
   /** Returns the records of a stream, existing and future ones, until the loop ends. Throws TRIMMED
    * if the next record was trimmed: none is skipped silently. Throws OVERLOADED if this client
-   * follows too many streams; `hints.expected` is the limit. */
+   * follows too many streams; `hints.expected` is the limit. Throws NOT_FOUND when the stream is
+   * deleted. */
   follow(options?: FollowOptions & { readonly prefix?: never }): StreamFollow;
   /** The same for all streams whose names begin with `prefix`, also future ones, in the order in
    * which the records were appended. It counts as one follow. */
@@ -82,15 +89,15 @@ export abstract class StreamCalls extends Caller {
   /** Either of the two. */
   follow(options?: FollowOptions): StreamFollow;
   follow(options?: FollowOptions): StreamFollow {
-    const { stream, from, key, prefix, after, signal } = takes.follow.options(options);
-    const others = prefix === undefined ? after : (stream ?? from ?? key);
+    const { stream, streamId, from, key, prefix, after, signal } = takes.follow.options(options);
+    const others = prefix === undefined ? after : (stream ?? streamId ?? from ?? key);
     if (others !== undefined) {
       const message = 'follow a stream (stream, from, key) or a prefix (prefix, after), not both';
       throw new QuorateError('BAD_REQUEST', message);
     }
     this.begin();
     if (prefix !== undefined) return this.core.follows.startPrefix({ prefix, after, signal });
-    return this.core.follows.start({ stream: stream ?? 'log', fromSeq: from ?? 0, key, signal });
+    return this.core.follows.start({ stream: stream ?? 'log', streamId, fromSeq: from ?? 0, key, signal });
   }
 
   /** The state of a stream: its ends, views, fence and retention. Rejects with NOT_FOUND. */
@@ -120,7 +127,7 @@ export abstract class StreamCalls extends Caller {
 
   /** Opens view `after` + 1, where view `after` ended. Rejects with CONFLICT unless `after` is the
    * newest view and sealed. So only one of several callers succeeds. */
-  openView(after: number, options?: StreamOptions): Promise<StreamChanged> {
+  openView(after: number, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { openView } = takes;
     return this.#change(() => [
       { kind: 'openView', after: openView.after(after) },
@@ -129,7 +136,7 @@ export abstract class StreamCalls extends Caller {
   }
 
   /** Deletes the records below `beforeSeq`, at most all that exist. Repeating it has no effect. */
-  trim(beforeSeq: number, options?: StreamOptions): Promise<StreamChanged> {
+  trim(beforeSeq: number, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { trim } = takes;
     return this.#change(() => [
       { kind: 'trim', beforeSeq: trim.beforeSeq(beforeSeq) },
@@ -138,7 +145,7 @@ export abstract class StreamCalls extends Caller {
   }
 
   /** Sets what a stream keeps. This replaces all previous limits. */
-  setRetention(limits: RetentionLimits, options?: StreamOptions): Promise<StreamChanged> {
+  setRetention(limits: RetentionLimits, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { setRetention } = takes;
     return this.#change(() => [
       { kind: 'setRetention', ...setRetention.limits(limits) },
@@ -146,13 +153,45 @@ export abstract class StreamCalls extends Caller {
     ]);
   }
 
+  /** Deletes a stream with its records, consumer groups, views, fence and retention. Its follows and
+   * consumers fail with NOT_FOUND. Rejects with NOT_FOUND if it does not exist. */
+  deleteStream(stream: string, options?: CallOptions & SameStreamOptions): Promise<StreamDeleted> {
+    return this.write(() => {
+      const name = takes.deleteStream.stream(stream);
+      const read = takes.deleteStream.options(options);
+      const result = (reply: DoneReply): StreamDeleted | null => {
+        if (reply.kind !== 'streamDeleted') return null;
+        this.fenceOrigins.forget(name);
+        return { records: reply.records, groups: reply.groups };
+      };
+      return { order: { op: 'deleteStream', stream: name, ...sameStream(read) }, options: read, result };
+    });
+  }
+
+  #append<Result>(
+    records: readonly Uint8Array[],
+    read: ReturnType<typeof takes.append.options>,
+    resultOf: Write<Result>['result'],
+  ): Write<Result> {
+    const op = this.fenceOrigins.tied(appendOp(records, read));
+    const result = (reply: DoneReply, position: number) => {
+      this.fenceOrigins.accepted(op, reply, reply.index);
+      return resultOf(reply, position);
+    };
+    return { order: once(op, read, 'append', read.stream), options: read, result };
+  }
+
   #change(
     read: () => [change: StreamChange, options: ReturnType<typeof takes.trim.options>],
   ): Promise<StreamChanged> {
     return this.write(() => {
       const [change, options] = read();
-      const order = { op: 'changeStream', stream: options.stream, change } as const;
-      return { order, options, result: streamChanged };
+      const order = { op: 'changeStream', stream: options.stream, change, ...sameStream(options) } as const;
+      const result = (reply: DoneReply): StreamChanged | null => {
+        if (change.kind === 'openView') this.fenceOrigins.forget(options.stream);
+        return streamChanged(reply);
+      };
+      return { order, options, result };
     });
   }
 }
@@ -160,12 +199,17 @@ export abstract class StreamCalls extends Caller {
 /** Whether a record may share a command with others: not if it can fail alone, or has options that
  * count for a whole command. */
 function mayShare(read: ReturnType<typeof takes.append.options>): boolean {
-  const { expectSeq, fence, view, key, idempotencyKey, delayMillis } = read;
-  return (expectSeq ?? fence ?? view ?? key ?? idempotencyKey) === undefined && delayMillis === 0;
+  const { expectSeq, fence, view, key, idempotencyKey, delayMillis, streamId } = read;
+  return (expectSeq ?? fence ?? view ?? key ?? idempotencyKey ?? streamId) === undefined && delayMillis === 0;
+}
+
+function sameStream({ streamId }: Pick<ReadWords, 'streamId'>): SameStream {
+  return streamId === undefined ? {} : { existedAt: streamId };
 }
 
 /** The options that select the records of a read. */
 interface ReadWords {
+  readonly streamId: number | undefined;
   readonly from: number | undefined;
   readonly since: number | undefined;
   readonly key: string | undefined;
@@ -175,8 +219,8 @@ interface ReadWords {
 }
 
 /** The range that the options select. @throws QuorateError BAD_REQUEST if they contradict. */
-function rangeOf({ from, since, key, backwards, limit, bytesMax }: ReadWords): ReadRange {
-  const how = { backwards, limit, bytesMax, ...(key !== undefined && { key }) };
+function rangeOf({ from, since, key, backwards, limit, bytesMax, ...read }: ReadWords): ReadRange {
+  const how = { backwards, limit, bytesMax, ...(key !== undefined && { key }), ...sameStream(read) };
   if (since === undefined) return { from: { seq: from ?? 0 }, ...how };
   if (from !== undefined) {
     throw new QuorateError('BAD_REQUEST', 'give a sequence or a time to read from, not both');

@@ -3,6 +3,7 @@
  * on the size of the records. Invariant: no record is skipped. After a loss, the follow continues
  * behind the last record received. It ends with TRIMMED if the server does not keep that place any
  * more, or if a cluster that replaced the former one has lost records that the follow received.
+ * The follow of a stream ends with NOT_FOUND when that stream is deleted.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -29,6 +30,7 @@ interface FollowPlan {
   readonly stream: string;
   /** 0: the first record that is kept. */
   readonly fromSeq: number;
+  readonly streamId: number | undefined;
   readonly key: string | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -123,6 +125,8 @@ class Follow extends RecordsReader<StreamRecord> {
   readonly #plan: FollowPlan;
   /** 0 until the server has reported the first record that it keeps. */
   #nextSeq: number;
+  /** The stream that this position belongs to; undefined: none was seen yet. */
+  #streamId: number | undefined;
   /** The log entry of the last record received. */
   #last: Omit<FollowOrigin, 'sharedIndex'> = { index: 0, term: 0, timeMillis: 0 };
   /** If the records came from other clusters: the last log entry that those have in common with
@@ -133,6 +137,7 @@ class Follow extends RecordsReader<StreamRecord> {
     super(deps, plan.signal, ended);
     this.#plan = plan;
     this.#nextSeq = plan.fromSeq;
+    this.#streamId = plan.streamId;
   }
 
   /** The new cluster's servers find out which of the records received they have. */
@@ -140,7 +145,7 @@ class Follow extends RecordsReader<StreamRecord> {
     if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
     else if (this.#nextSeq > 1) {
       this.#sharedIndex = Math.min(sharedIndex, this.#sharedIndex ?? sharedIndex);
-    }
+    } else if ((this.#streamId ?? 0) > sharedIndex) this.#streamId = undefined;
   }
 
   protected question(id: number): ClientRequest {
@@ -153,6 +158,7 @@ class Follow extends RecordsReader<StreamRecord> {
       fromSeq: this.#nextSeq,
       ...(sharedIndex !== null && { origin: { ...this.#last, sharedIndex } }),
       ...(key !== undefined && { key }),
+      ...(this.#streamId !== undefined && { existedAt: this.#streamId }),
       credit: this.firstCredit(),
     };
   }
@@ -161,6 +167,7 @@ class Follow extends RecordsReader<StreamRecord> {
     if (reply.type !== 'records') return;
     const { records } = reply;
     this.#sharedIndex = null;
+    if (reply.streamId !== 0) this.#streamId = reply.streamId;
     // Drops duplicates: an answer may arrive after the request was repeated.
     const fresh = records.filter(({ seq }) => seq >= this.#nextSeq);
     const last = records.at(-1);

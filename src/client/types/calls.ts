@@ -45,6 +45,23 @@ export interface StreamOptions extends CallOptions {
   readonly stream?: string | undefined;
 }
 
+/** Ties a call to one stream. After a deletion, its name may belong to a new stream, whose
+ * sequences, views and fence begin again. */
+export interface SameStreamOptions {
+  /** The `streamId` of a read, or the `id` of a stream's state. NOT_FOUND if that stream was
+   * deleted. Store it with each sequence, view or fence that you store. @default any stream */
+  readonly streamId?: number;
+}
+
+/** Options of calls that change or delete a stream. */
+export interface StreamChangeOptions extends StreamOptions, SameStreamOptions {}
+
+/** What was deleted with a stream: the numbers of kept records and of groups. */
+export interface StreamDeleted {
+  readonly records: number;
+  readonly groups: number;
+}
+
 /** Options that make a write safe to repeat, also by another process or after a restart. */
 export interface IdempotencyOptions {
   /** Text of 1 to 255 bytes. If the same kind of write to the same stream or key has succeeded with
@@ -59,7 +76,7 @@ export interface AppendOptions extends CallOptions, AppendOpOptions, Idempotency
 
 /** Options of an append, also within a transaction. If a condition does not hold, nothing is
  * appended. */
-export interface AppendOpOptions {
+export interface AppendOpOptions extends SameStreamOptions {
   /** Name of the stream. @default 'log' */
   readonly stream?: string | undefined;
   /** The entity that the records belong to: text of 1 to 255 bytes. You can read and follow the
@@ -103,7 +120,7 @@ export interface StreamReadOptions extends StreamOptions {
 }
 
 /** Options of `read`. */
-export interface ReadOptions extends StreamReadOptions {
+export interface ReadOptions extends StreamReadOptions, SameStreamOptions {
   /**
    * First sequence to read; streams start at 1. TRIMMED if it was trimmed; `hints.expected` is the
    * first that is kept.
@@ -126,6 +143,8 @@ export interface ReadOptions extends StreamReadOptions {
 /** Result of `read`. */
 export interface ReadResult {
   readonly records: readonly StreamRecord[];
+  /** The stream's id; 0: it does not exist. */
+  readonly streamId: number;
   /** The stream's next sequence at the time of the read. */
   readonly nextSeq: number;
   /** The first record kept at that time: the stream has nextSeq − firstSeq records. */
@@ -135,7 +154,7 @@ export interface ReadResult {
 }
 
 /** Options of `follow`. */
-export interface FollowOptions {
+export interface FollowOptions extends SameStreamOptions {
   /** Name of the stream. @default 'log' */
   readonly stream?: string | undefined;
   /** First sequence to read. @default the first that is kept */
@@ -187,7 +206,7 @@ export interface StreamsResult {
 }
 
 /** Options of `seal`. */
-export interface SealOptions extends StreamOptions {
+export interface SealOptions extends StreamChangeOptions {
   /** Seal only if this is the newest view. Otherwise CONFLICT. @default the newest view */
   readonly view?: number;
 }

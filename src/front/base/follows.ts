@@ -211,12 +211,13 @@ abstract class Follow<Read extends Pick<RecordsRead, 'records'> = RecordsRead> {
   }
 }
 
-/** The follow of all streams with a prefix. Its first reply may have no records: the client needs
+/** The follow of all streams with a prefix. A reply may have no records: the client needs each new
  * `beganAt`. */
 class PrefixFollow extends Follow<PrefixRead> {
   readonly #id: number;
   readonly #cursor: PrefixCursor;
-  #hasSent = false;
+  /** The last `beganAt` that was sent. */
+  #sentBeganAt: number | null = null;
 
   constructor(
     { id, prefix, position, credit }: Extract<ClientRequest, { type: 'followPrefix' }>,
@@ -242,10 +243,10 @@ class PrefixFollow extends Follow<PrefixRead> {
   }
 
   protected send({ records, beganAt, more }: PrefixRead): boolean {
-    if (records.length > 0 || !this.#hasSent) {
+    if (records.length > 0 || beganAt !== this.#sentBeganAt) {
       this.events.produced({ type: 'prefixRecords', id: this.#id, records, beganAt });
     }
-    this.#hasSent = true;
+    this.#sentBeganAt = beganAt;
     return more;
   }
 }
@@ -253,7 +254,8 @@ class PrefixFollow extends Follow<PrefixRead> {
 /** The follow of one stream. The next read starts after the last record sent. If that position was
  * trimmed meanwhile, the follow fails with TRIMMED. It also fails if the client has records that
  * were lost when this cluster replaced another one. A follow from the first record kept reports its
- * position at once, so that it has one before there is a record. */
+ * position at once, so that it has one before there is a record. It fails with NOT_FOUND when
+ * the stream is deleted. The client gets the stream's id at once, to continue on another server. */
 class StreamFollow extends Follow {
   readonly #request: Extract<ClientRequest, { type: 'follow' }>;
   readonly #replica: ReplicaApi;
@@ -261,6 +263,8 @@ class StreamFollow extends Follow {
   #nextSeq: number;
   /** The position that the client has. It is lower if only records of other keys came since. */
   #reportedSeq: number;
+  /** See `SameStream`; undefined: it has not seen the stream yet. */
+  #existedAt: number | undefined;
   #unsubscribe: () => void = () => {};
 
   constructor(
@@ -272,6 +276,7 @@ class StreamFollow extends Follow {
     this.#request = request;
     this.#nextSeq = request.fromSeq;
     this.#reportedSeq = request.fromSeq;
+    this.#existedAt = request.existedAt;
     this.#replica = replica;
   }
 
@@ -289,22 +294,21 @@ class StreamFollow extends Follow {
 
   protected read(limit: number, answer: (outcome: Outcome<RecordsRead>) => void): void {
     const { stream, key } = this.#request;
+    const existedAt = this.#existedAt;
     const range = { from: { seq: this.#nextSeq }, backwards: false, limit, bytesMax: 0 };
-    this.#replica.readRecords(
-      stream,
-      key === undefined ? range : { ...range, key },
-      'stale',
-      answer,
-    );
+    const only = { ...(key !== undefined && { key }), ...(existedAt !== undefined && { existedAt }) };
+    this.#replica.readRecords(stream, { ...range, ...only }, 'stale', answer);
   }
 
   protected send(read: RecordsRead): boolean {
-    const { records, firstSeq, nextSeq } = read;
+    const { records, streamId, firstSeq, nextSeq } = read;
+    const isNew = this.#existedAt === undefined && streamId !== 0;
+    if (isNew) this.#existedAt = streamId;
     const last = records.at(-1);
     this.#nextSeq = last === undefined ? Math.max(this.#nextSeq, nextSeq) : last.seq + 1;
     // Report a position without records before retention can overtake the one that the client has.
     const isFarBehind = this.#nextSeq - this.#reportedSeq > (nextSeq - firstSeq) / 2;
-    if (last !== undefined || this.#reportedSeq === 0 || isFarBehind) {
+    if (last !== undefined || this.#reportedSeq === 0 || isFarBehind || isNew) {
       this.#reportedSeq = this.#nextSeq;
       this.events.produced({ type: 'records', id: this.#request.id, ...read, complete: false });
     }

@@ -38,6 +38,7 @@ export const actions: Readonly<
   Record<keyof Actions, (args: Args, means: Means) => Promise<string>>
 > = {
   write,
+  deleteStream,
   transfer: (args, { replica }) => done(replica, { type: 'transferLeader', to: nameOf(args) }),
   remove: (args, { replica }) => {
     return done(replica, { type: 'removeMember', name: nameOf(args), force: false });
@@ -57,6 +58,12 @@ function nameOf(args: Args): string {
 
 async function done(replica: Means['replica'], request: OperatorRequest): Promise<string> {
   return (await operate(replica, request, 'done')).message;
+}
+
+async function deleteStream(args: Args, { session }: Means): Promise<string> {
+  const order = { op: 'deleteStream', stream: args.text('stream'), existedAt: args.whole('id') } as const;
+  await outcomeOf<Reply>((answer) => session.execute(order, answer));
+  return 'the stream is deleted';
 }
 
 function write(args: Args, means: Means): Promise<string> {

@@ -230,6 +230,8 @@ export interface Change {
 export interface Actions {
   /** All changes or none. CONFLICT if a key is not as expected. */
   write: { space: Space; changes: readonly Change[] };
+  /** NOT_FOUND if the stream with this id was deleted already. */
+  deleteStream: { stream: string; id: number };
   transfer: { name: string };
   remove: { name: string };
   setPolicy: { text: string };

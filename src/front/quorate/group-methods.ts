@@ -85,18 +85,19 @@ class Reception {
 
   begin(): void {
     if (this.#request.wait_millis > 0) whileServing(this.#backend, this.#call, this.#stopWaiting);
-    this.#ask();
+    this.#ask(this.#request.from_seq);
   }
 
-  #ask(): void {
+  /** @param createAt null after a wait: a group that was deleted meanwhile must not come back */
+  #ask(createAt: number | null): void {
     const { replica } = this.#backend;
-    const { from_seq: createAt, limit } = this.#request;
+    const { limit } = this.#request;
     const delivered = orFail(this.#call, (reply: Reply) => {
       const { seqs, deliveries, index } = replyOf(reply, 'delivered');
       if (seqs.length === 0) return this.#wait();
       replica.whenApplied(index, (error) => {
         if (error !== null) this.#call.fail(grpcError(error));
-        this.#read(seqs, deliveries);
+        this.#read(seqs, deliveries, index);
       });
     });
     sessionOf(this.#call).execute(
@@ -116,7 +117,7 @@ class Reception {
     this.#cancelWait = replica.onDeliverable(this.#request, () => {
       this.#timer?.cancel();
       // This is called while entries are applied.
-      clock.afterTurn(() => this.#call.isOver || this.#ask());
+      clock.afterTurn(() => this.#call.isOver || this.#ask(null));
     });
     checkWhileWaiting(this.#call);
   }
@@ -127,14 +128,14 @@ class Reception {
   };
 
   /** Reads the delivered records, one run of consecutive ones at a time. */
-  #read(seqs: readonly number[], deliveries: number): void {
+  #read(seqs: readonly number[], deliveries: number, existedAt: number): void {
     const rest = seqs.slice(this.#records.length);
     const [seq] = rest;
     if (seq === undefined || this.#bytes >= answerBytesMax || this.#call.isOver) {
       return this.#answer(seqs, deliveries);
     }
     const limit = rest.findLastIndex((each, at) => each === seq + at) + 1;
-    const range = { from: { seq }, backwards: false, limit, bytesMax: answerBytesMax };
+    const range = { from: { seq }, backwards: false, limit, bytesMax: answerBytesMax, existedAt };
     this.#backend.replica.readRecords(this.#request.stream, range, 'stale', (outcome) => {
       if (!outcome.ok && outcome.error.code !== 'TRIMMED')
         this.#call.fail(grpcError(outcome.error));
@@ -144,7 +145,7 @@ class Reception {
         this.#bytes += record.data.length;
       }
       // Reads from memory answer within the call, and there may be a thousand runs.
-      this.#backend.clock.afterTurn(() => this.#read(seqs, deliveries));
+      this.#backend.clock.afterTurn(() => this.#read(seqs, deliveries, existedAt));
     });
   }
 

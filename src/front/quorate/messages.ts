@@ -34,6 +34,7 @@ export const AppendRequest = new MessageType({
   expect_seq: int(5),
   fence: message(6, Fence),
   delay_millis: int(7),
+  stream_id: int(8),
 });
 
 export const AppendResponse = new MessageType({ first_seq: int(1), last_seq: int(2) });
@@ -45,21 +46,26 @@ export const ReadRequest = new MessageType({
   limit: int(4),
   backwards: bool(5),
   stale: bool(6),
+  stream_id: int(7),
 });
 
 export const ReadResponse = new MessageType({
   records: repeated(message(1, Record)),
   first_seq: int(2),
   next_seq: int(3),
+  stream_id: int(4),
 });
 
 export const FollowRequest = new MessageType({
   stream: string(1),
   from_seq: int(2),
   key: string(3),
+  stream_id: int(4),
 });
 
-export const TrimRequest = new MessageType({ stream: string(1), before_seq: int(2) });
+export const TrimRequest = new MessageType({ stream: string(1), before_seq: int(2), stream_id: int(3) });
+
+export const DeleteStreamRequest = new MessageType({ stream: string(1), stream_id: int(2) });
 
 export const ReceiveRequest = new MessageType({
   stream: string(1),

@@ -5,6 +5,7 @@
  */
 
 import { utf8Bytes } from '../../base/utf8.js';
+import { MessageType, string } from '../../grpc/protobuf.js';
 import { named, toRead, toUseLease, toWrite } from '../../machine/commands/auth-commands.js';
 import { prefixEnd, toConsume } from '../../machine/commands/built-commands.js';
 import { needs, type Rule } from '../grpc/guarded-calls.js';
@@ -16,8 +17,10 @@ const toSee = needs(messages.GetRequest, (request) => [toRead(rangeOf(request))]
 const toChange = needs(messages.Fence, ({ key }) => [toWrite({ key, end: null })]);
 const toHoldLease = needs(messages.LeaseRequest, ({ lease }) => [toUseLease(lease)]);
 
+/** Each request about a stream has its name in this field. */
+const namesStream = new MessageType({ stream: string(1) });
 const ofStream = (access: typeof toRead): Rule =>
-  needs(messages.TrimRequest, ({ stream }) => [access(named('streams', stream || defaultStream))]);
+  needs(namesStream, ({ stream }) => [access(named('streams', stream || defaultStream))]);
 const toUseGroup = needs(messages.DeleteGroupRequest, toConsume);
 
 /** The rules by the names of the methods. */
@@ -27,6 +30,7 @@ export const quorateRules: Readonly<Record<string, Rule>> = {
   Read: ofStream(toRead),
   Follow: ofStream(toRead),
   Trim: ofStream(toWrite),
+  DeleteStream: ofStream(toWrite),
 
   Receive: toUseGroup,
   Acknowledge: toUseGroup,

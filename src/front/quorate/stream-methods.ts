@@ -15,7 +15,7 @@ import {
 } from '../../grpc/methods.js';
 import type { ValueOf, Writable } from '../../grpc/protobuf.js';
 import { type Order, once } from '../../machine/commands/built-commands.js';
-import type { Reply } from '../../machine/commands/commands.js';
+import type { Reply, SameStream } from '../../machine/commands/commands.js';
 import type { AppendOp } from '../../machine/commands/key-commands.js';
 import type { RecordsRead } from '../../replica/api.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
@@ -67,7 +67,7 @@ export function streamMethods(backend: Backend, recordBytesMax: number): Service
     Read: unary(messages.ReadRequest, ReadResponse, (request, call) => {
       const { stream, from_seq: seq, backwards, key, stale } = request;
       const limit = Math.min(request.limit || readLimitDefault, readLimitMax);
-      const range = { from: { seq }, backwards, limit, bytesMax: 0, ...(key !== '' && { key }) };
+      const range = { from: { seq }, backwards, limit, bytesMax: 0, ...(key !== '' && { key }), ...sameStream(request) };
       const answer = orFail(call, (read: RecordsRead) => call.reply(readResponse(read)));
       replica.readRecords(stream || defaultStream, range, stale ? 'stale' : 'linearizable', answer);
     }),
@@ -84,16 +84,28 @@ export function streamMethods(backend: Backend, recordBytesMax: number): Service
       whileServing(backend, call, () => follows.stop());
       const { from_seq: fromSeq, key } = request;
       const from = { stream: request.stream || defaultStream, fromSeq, ...(key !== '' && { key }) };
-      follows.begin({ type: 'follow', id: 0, credit: counterMax, ...from });
+      follows.begin({ type: 'follow', id: 0, credit: counterMax, ...from, ...sameStream(request) });
     }),
 
-    Trim: unary(messages.TrimRequest, messages.Empty, ({ stream, before_seq }, call) => {
+    Trim: unary(messages.TrimRequest, messages.Empty, (request, call) => {
+      const { stream, before_seq } = request;
       if (stream === '') throw badRequest('name the stream to trim');
       const change = { kind: 'trim', beforeSeq: before_seq } as const;
       const answer = orFail(call, () => call.reply({}));
-      sessionOf(call).execute({ op: 'changeStream', stream, change }, answer);
+      sessionOf(call).execute({ op: 'changeStream', stream, change, ...sameStream(request) }, answer);
+    }),
+
+    DeleteStream: unary(messages.DeleteStreamRequest, messages.Empty, (request, call) => {
+      const { stream } = request;
+      if (stream === '') throw badRequest('name the stream to delete');
+      const answer = orFail(call, () => call.reply({}));
+      sessionOf(call).execute({ op: 'deleteStream', stream, ...sameStream(request) }, answer);
     }),
   };
+}
+
+function sameStream({ stream_id: existedAt }: { readonly stream_id: number }): SameStream {
+  return existedAt === 0 ? {} : { existedAt };
 }
 
 /** A record as a message. */
@@ -103,7 +115,7 @@ export function recordOf(record: StreamRecord): Writable<typeof messages.Record.
 }
 
 function readResponse(read: RecordsRead): Writable<typeof messages.ReadResponse.fields> {
-  return { records: read.records.map(recordOf), first_seq: read.firstSeq, next_seq: read.nextSeq };
+  return { records: read.records.map(recordOf), first_seq: read.firstSeq, next_seq: read.nextSeq, stream_id: read.streamId };
 }
 
 /** @throws GrpcFailure */
@@ -115,14 +127,14 @@ function appendOrder(request: AppendRequest, recordBytesMax: number): Order {
   }
   const stream = request.stream || defaultStream;
   const claim = claimOf(request.fence);
-  const conditions = { expectSeq: expectSeq || null, fence: null, view: null };
+  const conditions = { expectSeq: expectSeq || null, fence: null, view: null, ...sameStream(request) };
   const op: AppendOp = {
     op: 'append',
     stream,
     records,
     ...(key !== '' && { key }),
     ...(delayMillis > 0 && { delayMillis }),
-    ...(expectSeq > 0 && { conditions }),
+    ...((expectSeq > 0 || request.stream_id > 0) && { conditions }),
     ...(claim !== undefined && { conditions: { ...conditions, claim } }),
   };
   return once(op, idempotency(request.idempotency_key), 'append', stream);

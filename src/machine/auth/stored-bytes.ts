@@ -1,6 +1,6 @@
 /**
- * The stored bytes of the users who have a limit for them: the size of all keys, streams and znodes
- * that the user may write, whoever wrote them. Source: docs/adr/0096.
+ * The stored bytes of the users who have a limit for them: the size of all keys, streams, groups and
+ * znodes that the user may write, whoever wrote them. Source: docs/adr/0096.
  *
  * Invariants: the result depends only on the present state, so snapshots contain nothing of this.
  * Without such users, nothing is counted.
@@ -12,6 +12,8 @@ import { type AuthState, root, type User } from '../commands/auth-commands.js';
 import { byteText } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
+import { weightOf } from '../formats.js';
+import type { Groups } from '../groups/groups.js';
 import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import type { Streams } from '../streams/streams.js';
@@ -24,10 +26,11 @@ interface Parts {
   readonly auth: { readonly state: AuthState };
   readonly store: KeyValues;
   readonly streams: Streams;
+  readonly groups: Groups;
   readonly znodes: Znodes;
 }
 
-const spaces = ['keys', 'streams', 'znodes'] as const;
+const spaces = ['keys', 'streams', 'groups', 'znodes'] as const;
 type Space = (typeof spaces)[number];
 
 /** See the head of the file. */
@@ -43,6 +46,7 @@ export class StoredBytes {
     this.#totals = {
       keys: new SpanTotals(keysOf(parts)),
       streams: new SpanTotals(streamsOf(parts)),
+      groups: new SpanTotals(groupsOf(parts)),
       znodes: new SpanTotals(znodesOf(parts)),
     };
   }
@@ -64,7 +68,7 @@ export class StoredBytes {
   /** Why the limit of a user forbids a command, or null. */
   fault(name: string, command: Command | WriteOp): ErrorInfo | null {
     const { limits } = this.#parts.auth.state;
-    if (limits.size === 0 || !storesData(command) || !this.isFull(name)) return null;
+    if (limits.size === 0 || !this.#storesData(command) || !this.isFull(name)) return null;
     const used = `${this.of(name)} bytes, and the limit is ${limits.get(name)?.storedBytes}`;
     const todo = 'delete some, or raise it with quorate user limit';
     return { code: 'STATE_FULL', message: `this user stores ${used}: ${todo}` };
@@ -77,9 +81,14 @@ export class StoredBytes {
     for (const space of spaces) this.#totals[space].settle();
   }
 
+  #storesData(command: Command | WriteOp): boolean {
+    if (command.op !== 'changeStream') return storesData(command);
+    return weightOf(command, (name) => this.#parts.streams.find(name) !== undefined) === 'adds';
+  }
+
   /** Tracks the spans of the present users and roles. */
   #follow(): void {
-    const { auth, store, streams, znodes } = this.#parts;
+    const { auth, store, streams, groups, znodes } = this.#parts;
     const { state } = auth;
     if (state === this.#known) return;
     this.#known = state;
@@ -88,7 +97,7 @@ export class StoredBytes {
       limited.map(([name]) => [name, writable(state, state.users.get(name) as User)]),
     );
     const all = [...this.#spans.values()].flat();
-    const sources = { keys: store, streams, znodes };
+    const sources = { keys: store, streams, groups, znodes };
     for (const space of spaces) {
       const spans = all.filter(([of]) => of === space).map(([, span]) => span);
       this.#totals[space].track(spans);
@@ -131,15 +140,23 @@ function keysOf({ store }: Parts): Sized {
 }
 
 function streamsOf({ streams }: Parts): Sized {
-  const sizeOf = (name: string): number => {
-    const stream = streams.find(name);
-    return stream === undefined ? 0 : name.length + stream.recordBytes;
-  };
+  const sizeOf = (name: string): number => streams.find(name)?.storedBytes ?? 0;
   return {
     textOf,
     sizeOf,
     each: (_, take) => {
       for (const name of streams.names('')) take(name, sizeOf(name));
+    },
+  };
+}
+
+/** Permissions name a group without its stream. */
+function groupsOf({ groups }: Parts): Sized {
+  return {
+    textOf: (id) => textOf(id.slice(0, id.indexOf('\n'))),
+    sizeOf: (id) => groups.bytesOf(id),
+    each: (_, take) => {
+      for (const id of groups.ids()) take(id, groups.bytesOf(id));
     },
   };
 }

@@ -258,6 +258,7 @@ function otherAccess(op: Command | Order | KeyOp): readonly Access[] | null {
       return [toWrite(named('streams', op.stream)), ...fence];
     }
     case 'changeStream':
+    case 'deleteStream':
       return [toWrite(named('streams', op.stream))];
     case 'consume':
       return [...toConsume(op), ...(op.trims ? [toWrite(named('streams', op.stream))] : [])];

@@ -83,8 +83,24 @@ export type StreamChange =
   /** Sets the retention; limits are at least 1. Creates the stream if it does not exist. */
   | ({ readonly kind: 'setRetention' } & Retention);
 
+/** Ties a request to the stream that its sender has seen. After a deletion, the name may belong to
+ * a new stream, whose sequences, views and fence begin again. */
+export interface SameStream {
+  /** A log entry after which the stream existed, such as its id. NOT_FOUND if it was deleted since.
+   * @default whichever stream has the name */
+  readonly existedAt?: Index;
+}
+
+/** Deletes a stream with its records, groups, delays, views, fence and retention. Reply:
+ * `streamDeleted`. NOT_FOUND if it does not exist. */
+export interface DeleteStream extends SameStream {
+  readonly op: 'deleteStream';
+  readonly tag: SessionTag | null;
+  readonly stream: string;
+}
+
 /** Changes a stream. Reply: `streamChanged`. */
-export interface ChangeStream {
+export interface ChangeStream extends SameStream {
   readonly op: 'changeStream';
   readonly tag: SessionTag | null;
   readonly stream: string;
@@ -102,6 +118,8 @@ export interface StreamView {
 
 /** The state of a stream. */
 export interface StreamState {
+  /** The log entry that created it. It tells the stream from others that had its name. */
+  readonly id: Index;
   /** The first kept record; `nextSeq` when there is none. */
   readonly firstSeq: number;
   readonly nextSeq: number;
@@ -155,7 +173,7 @@ export interface CheckState {
 export type SessionCommand = RegisterSession | RegisterCaller | CloseSession;
 
 /** Commands about streams. */
-export type StreamCommand = Append | ChangeStream;
+export type StreamCommand = Append | ChangeStream | DeleteStream;
 
 /** Commands that the leader proposes about the machine itself. */
 export type VersionCommand = RaiseVersion | CheckState;
@@ -201,7 +219,9 @@ export type StreamReply =
   /** Sequence numbers of the first and the last record; streams count from 1. */
   | ({ readonly kind: 'appended'; readonly firstSeq: number; readonly lastSeq: number } & Done)
   /** `state`: the state right after the change. */
-  | ({ readonly kind: 'streamChanged'; readonly state: StreamState } & Done);
+  | ({ readonly kind: 'streamChanged'; readonly state: StreamState } & Done)
+  /** How many kept records and how many groups were deleted with it. */
+  | ({ readonly kind: 'streamDeleted'; readonly records: number; readonly groups: number } & Done);
 
 /** The reply to a command that was refused. */
 type Refusal = { readonly kind: 'refused'; readonly error: ErrorInfo } & Done;

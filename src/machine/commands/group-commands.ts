@@ -23,7 +23,9 @@ export interface RecordRetry {
 /**
  * Ends deliveries of a consumer, and then delivers more records to it. Reply: `delivered`.
  * LEASE_NOT_FOUND; NOT_FOUND if the group does not exist; FENCED if the consumer does not hold a
- * record that it acknowledges.
+ * record that it acknowledges. NOT_FOUND also if a group of this name was deleted while the lease
+ * held records of it. A command without results gets TOO_LARGE or STATE_FULL instead of an empty
+ * reply if a limit keeps records from it.
  */
 export interface Consume extends GroupName {
   readonly op: 'consume';

@@ -103,6 +103,8 @@ export interface AppendConditions {
   /** The last kept record with the key of the append; 0: there is none. CONFLICT, with the actual
    * one, if it differs. */
   readonly lastOfKey?: number;
+  /** See `SameStream` (commands.ts). */
+  readonly existedAt?: number;
 }
 
 /** Acknowledges a record of a consumer group (group-commands.ts). FENCED unless the lease holds

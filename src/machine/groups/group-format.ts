@@ -18,7 +18,7 @@ import {
 } from '../../wire/bytes/format.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type { GroupCommand, GroupReply, RecordRetry } from '../commands/group-commands.js';
-import type { DelayRow, GroupRow } from '../snapshot/state-rows.js';
+import type { GroupRow, LostGroupRow, OpenSetState } from '../snapshot/state-rows.js';
 
 /** The machine's own limit for names is lower. */
 const name = text(1024, 'name');
@@ -50,17 +50,15 @@ const replies: Variants<GroupReply, 'kind'> = {
   groupDeleted: { code: 31, body: record(place) },
 };
 
-const rows: RowFormats<GroupRow | DelayRow> = {
-  group: { code: 30, body: record({ ...names, nextSeq: u64, trimmed: u64 }) },
-  openRecord: {
-    code: 31,
-    place: 'among',
-    body: record({ seq: u64, deliveries: u64, lease: u64, isDelayed: flag }),
+const openSet = record<OpenSetState>({ size: u64, first: u64OrNull });
+
+const rows: RowFormats<GroupRow | LostGroupRow> = {
+  group: {
+    code: 30,
+    body: record({ ...names, owner: u64, nextSeq: u64, trimmed: u64, ready: openSet, delayed: openSet }),
   },
-  delay: {
-    code: 32,
-    body: record({ id: name, ...names, seq: u64, ttlMillis: u64, endMillis: u64OrNull }),
-  },
+  heldRecord: { code: 31, place: 'among', body: record({ seq: u64, deliveries: u64, lease: u64 }) },
+  lostGroup: { code: 32, body: record({ lease: u64, ...names }) },
 };
 
 /** See the head of the file. */

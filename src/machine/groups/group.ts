@@ -1,13 +1,33 @@
 /**
  * The position of one consumer group: a cursor, and the open records before it. A record before the
- * cursor that is not open is done for ever.
+ * cursor that is not open is done for ever. The records that consumers hold are on the heap, because
+ * they change most often, and are few. The others are rows.
  *
  * Invariant: an open record is in one state: held by one lease, delayed, or ready.
  */
 
 import sortedBTree from 'sorted-btree';
-import type { GroupState } from '../commands/group-commands.js';
-import type { GroupRow, OpenRecord } from '../snapshot/state-rows.js';
+import { u64 } from '../../wire/bytes/format.js';
+import type { GroupName, GroupState } from '../commands/group-commands.js';
+import type { GroupHeadRow, GroupRow, HeldRecord, OpenSetState } from '../snapshot/state-rows.js';
+import type { Rows } from '../store/rows.js';
+import { numberInKey } from '../store/tables.js';
+import {
+  decoded,
+  encoded,
+  firstRows,
+  keyOf,
+  restAt,
+  type Section,
+  section,
+  spanOf,
+} from '../streams/stream-table.js';
+import { delayBytes } from './delays.js';
+
+/** Estimated bytes of a group and a held record in V8, and of an open record in the store. */
+const groupCost = 1000;
+const heldCost = 120;
+const openCost = 50;
 
 /** The ends of a stream. */
 export interface StreamEnds {
@@ -15,90 +35,132 @@ export interface StreamEnds {
   readonly nextSeq: number;
 }
 
-type Tree<Value> = InstanceType<typeof sortedBTree.default<number, Value>>;
+type HeldTree = InstanceType<typeof sortedBTree.default<number, HeldRecord>>;
 
-/** See the head of the file. */
-export class Group {
+/** Open records that no consumer holds, each with the number of its deliveries. */
+class OpenSet {
+  readonly #rows: Rows;
+  readonly #owner: number;
+  readonly #section: Section;
+  #size = 0;
+  #first: number | null = null;
+
+  constructor(rows: Rows, owner: number, of: Section) {
+    this.#rows = rows;
+    this.#owner = owner;
+    this.#section = of;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The oldest record; infinite: there is none. */
+  get first(): number {
+    return this.#first ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Adds a record that it does not have. */
+  add(seq: number, deliveries: number): void {
+    this.#rows.put(keyOf(this.#owner, this.#section, seq), encoded(u64, deliveries));
+    this.#size += 1;
+    this.#first = Math.min(this.first, seq);
+  }
+
+  /** The deliveries of a record; null: it is not here. */
+  get(seq: number): number | null {
+    const value = seq < this.first ? null : this.#rows.get(keyOf(this.#owner, this.#section, seq));
+    return value === null ? null : decoded(u64, value);
+  }
+
+  /** Deletes a record that it has. */
+  delete(seq: number): void {
+    this.#rows.delete(keyOf(this.#owner, this.#section, seq));
+    this.#size -= 1;
+    if (seq !== this.#first) return;
+    const rest = spanOf(this.#owner, this.#section, seq + 1);
+    const [next] = this.#size === 0 ? [] : firstRows(this.#rows, rest, 1);
+    this.#first = next === undefined ? null : numberInKey(next[0], restAt);
+  }
+
+  freeze(): OpenSetState {
+    return { size: this.#size, first: this.#first };
+  }
+
+  restore({ size, first }: OpenSetState): void {
+    this.#size = size;
+    this.#first = first;
+  }
+}
+
+/** One consumer group. `Groups` moves its records from state to state. */
+export class Group implements GroupName {
   readonly stream: string;
-  readonly name: string;
+  readonly group: string;
+  /** The number of its rows (stream-table.ts). */
+  readonly owner: number;
   /** The cursor: the first record that the group has not reached. */
   nextSeq: number;
   /** Number of records that were trimmed before their acknowledgement. */
   trimmed = 0;
-  readonly #open: Tree<OpenRecord> = new sortedBTree.default(undefined, ascending);
-  readonly #ready: Tree<undefined> = new sortedBTree.default(undefined, ascending);
-  #held = 0;
+  readonly held: HeldTree = new sortedBTree.default(undefined, (a, b) => a - b);
+  readonly ready: OpenSet;
+  readonly delayed: OpenSet;
 
-  constructor(stream: string, name: string, nextSeq: number) {
+  constructor(rows: Rows, { stream, group }: GroupName, owner: number, nextSeq: number) {
     this.stream = stream;
-    this.name = name;
+    this.group = group;
+    this.owner = owner;
     this.nextSeq = nextSeq;
+    this.ready = new OpenSet(rows, owner, section.ready);
+    this.delayed = new OpenSet(rows, owner, section.delayed);
   }
 
   /** The first record that is not done. */
   get firstOpenSeq(): number {
-    return this.#open.minKey() ?? this.nextSeq;
+    return Math.min(this.held.minKey() ?? this.nextSeq, this.ready.first, this.delayed.first);
   }
 
-  /** The oldest open record that can be delivered. */
-  get firstReady(): OpenRecord | undefined {
-    const seq = this.#ready.minKey();
-    return seq === undefined ? undefined : this.#open.get(seq);
+  /** Number of open records. */
+  get openCount(): number {
+    return this.held.size + this.ready.size + this.delayed.size;
   }
 
-  get(seq: number): OpenRecord | undefined {
-    return this.#open.get(seq);
+  /** Estimated bytes on the heap. */
+  get heapBytes(): number {
+    return groupCost + this.held.size * heldCost;
   }
 
-  /** The open records, ascending. */
-  records(): readonly OpenRecord[] {
-    return this.#open.valuesArray();
+  /** Estimated bytes in the store, as if each delayed record had a delay of its own. */
+  get rowBytes(): number {
+    return this.ready.size * openCost + this.delayed.size * (openCost + delayBytes(this));
   }
 
-  /** Opens a record, or changes its state. @param old its state so far */
-  set(record: OpenRecord, old: OpenRecord | undefined): void {
-    if (old !== undefined) this.#uncount(old);
-    this.#open.set(record.seq, record);
-    if (record.lease !== 0) this.#held += 1;
-    else if (!record.isDelayed) this.#ready.set(record.seq, undefined);
-  }
-
-  /** Marks an open record as done. */
-  close(record: OpenRecord): void {
-    this.#uncount(record);
-    this.#open.delete(record.seq);
-  }
-
-  /** Includes trimmed records that the cursor has not passed yet. */
+  /** Includes trimmed records that the cursor has not passed yet. Delayed records that may have been
+   * trimmed count as waiting, so that a consumer comes and removes them. */
   state({ firstSeq, nextSeq }: StreamEnds): GroupState {
     const skipped = Math.max(0, firstSeq - this.nextSeq);
+    const undelayed = Math.min(this.delayed.size, Math.max(0, firstSeq - this.delayed.first));
     return {
-      name: this.name,
+      name: this.group,
       firstOpenSeq: Math.max(this.firstOpenSeq, firstSeq),
-      waiting: this.#ready.size + nextSeq - this.nextSeq - skipped,
-      held: this.#held,
-      delayed: this.#open.size - this.#held - this.#ready.size,
+      waiting: this.ready.size + undelayed + nextSeq - this.nextSeq - skipped,
+      held: this.held.size,
+      delayed: this.delayed.size - undelayed,
       trimmed: this.trimmed + skipped,
     };
   }
 
-  /** Returns its rows. Later changes do not affect them. */
+  /** Returns its state on the heap. Later changes do not affect it. */
   freeze(): Iterable<GroupRow> {
-    const { stream, name: group, nextSeq, trimmed } = this;
-    return rowsOf({ kind: 'group', stream, group, nextSeq, trimmed }, this.#open.clone());
-  }
-
-  #uncount({ seq, lease, isDelayed }: OpenRecord): void {
-    if (lease !== 0) this.#held -= 1;
-    else if (!isDelayed) this.#ready.delete(seq);
+    const { stream, group, owner, nextSeq, trimmed } = this;
+    const sets = { ready: this.ready.freeze(), delayed: this.delayed.freeze() };
+    const head = { kind: 'group', stream, group, owner, nextSeq, trimmed, ...sets } as const;
+    return rowsOf(head, this.held.clone());
   }
 }
 
-function* rowsOf(head: GroupRow, open: Tree<OpenRecord>): Generator<GroupRow> {
+function* rowsOf(head: GroupHeadRow, held: HeldTree): Generator<GroupRow> {
   yield head;
-  for (const record of open.values()) yield { kind: 'openRecord', ...record };
-}
-
-function ascending(a: number, b: number): number {
-  return a - b;
+  for (const record of held.values()) yield { kind: 'heldRecord', ...record };
 }

@@ -17,62 +17,82 @@ import type { Consume, GroupCommand, GroupName, GroupState } from '../commands/g
 import type { AcknowledgeOp } from '../commands/key-commands.js';
 import { refusedWith } from '../commands/refused.js';
 import { streamNameFault } from '../commands/stream-name.js';
-import { Deadlines, type Timed } from '../deadlines.js';
+import type { Timed } from '../deadlines.js';
 import {
-  type DelayRow,
   type GroupRow,
-  type OpenRecord,
+  type HeldRecord,
+  type LostGroupRow,
   StateRowError,
 } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { StreamTable } from '../streams/stream-table.js';
+import { type Delay, Delays, type EndDelay } from './delays.js';
 import { Group, type StreamEnds } from './group.js';
+import { Holders } from './holders.js';
 
-/** The most delayed or trimmed records that one command passes: a few milliseconds of work. */
-const passedAtOnceMax = 10_000;
+/** The most delayed or trimmed records that one command passes: some milliseconds of work. */
+const passedAtOnceMax = 2000;
 
-/** Estimated bytes of a group, an open record and a delay in V8. */
-const groupCost = 1000;
-const recordCost = 120;
-const delayCost = 200;
+/** For a user at the limit of stored bytes, a group opens no more records than this. So the user
+ * can empty a queue, but not multiply its size by the number of groups. */
+export const openAtLimitMax = 100;
 
 /** The parts of the machine that groups use. */
 interface GroupParts {
+  readonly streamTable: StreamTable;
   readonly leases: { exists(lease: number): boolean };
   readonly streams: {
-    find(name: string): StreamEnds | undefined;
+    find(name: string): (StreamEnds & { readonly owner: number }) | undefined;
     trim(name: string, beforeSeq: number, index: Index): void;
   };
 }
 
 /** The consumer groups of a machine. */
-export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRow> {
-  /** Delays of appends and of retries, by `delayId`. */
-  readonly deadlines = new Deadlines<DelayRow>();
+export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGroupRow> {
+  /** Called before a group is created, changed or deleted. */
+  beforeChange: ((id: string) => void) | null = null;
+  /** Delays of appends and of retries. */
+  readonly deadlines: Delays;
   readonly #parts: GroupParts;
   readonly #byStream = new Map<string, Map<string, Group>>();
-  /** The records that each lease holds. */
-  readonly #held = new Map<LeaseId, Map<Group, Set<number>>>();
+  readonly #holders = new Holders();
   #groups = 0;
-  #openRecords = 0;
+  /** The sums of the estimates of all groups. */
+  #heapBytes = 0;
+  #rowBytes = 0;
   /** The group that is being restored. */
   #last: Group | null = null;
 
   constructor(parts: GroupParts) {
     this.#parts = parts;
+    this.deadlines = new Delays(parts.streamTable.rows);
   }
 
-  apply(meta: ApplyMeta, command: GroupCommand): Reply {
-    if (command.op === 'consume') return this.#consume(meta, command);
+  /** @param isAtLimit the caller has reached the limit of stored bytes */
+  apply(meta: ApplyMeta, command: GroupCommand, isAtLimit = false): Reply {
+    if (command.op === 'consume') return this.#consume(meta, command, isAtLimit);
     const group = this.#find(command);
     if (group === undefined) return refusedWith(meta, noGroup(command));
     this.#delete(group);
+    this.#parts.streamTable.collect();
     return { kind: 'groupDeleted', index: meta.index, term: meta.term };
   }
 
   get weight(): Weight {
-    const heap =
-      this.#groups * groupCost + this.#openRecords * recordCost + this.deadlines.size * delayCost;
-    return { heap, total: heap };
+    const heap = this.#heapBytes + this.#holders.heapBytes;
+    return { heap, total: heap + this.#rowBytes };
+  }
+
+  /** The ids of all groups: the name of the group, a line break, and the name of its stream. */
+  *ids(): Generator<string> {
+    for (const groups of this.#byStream.values()) yield* Array.from(groups.values(), idOf);
+  }
+
+  /** Estimated bytes that the group with this id takes; 0: it does not exist. */
+  bytesOf(id: string): number {
+    const [name = '', stream = ''] = id.split('\n');
+    const group = this.#find({ stream, group: name });
+    return group === undefined ? 0 : group.heapBytes + group.rowBytes;
   }
 
   /** The groups of a stream, by name. */
@@ -88,18 +108,17 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
 
   /** The groups in which a lease holds records. */
   heldBy(lease: LeaseId): readonly GroupName[] {
-    const groups = this.#held.get(lease)?.keys() ?? [];
-    return Array.from(groups, ({ stream, name }) => ({ stream, group: name }));
+    return [...this.#holders.of(lease).keys()];
   }
 
-  /** Keeps a new record from all groups, also future ones, for this time. */
-  delay(stream: string, seq: number, ttlMillis: number): void {
-    this.#setDelay({ stream, group: '' }, seq, ttlMillis);
+  /** How many records the end of a lease releases. */
+  heldCount(lease: LeaseId): number {
+    return this.#holders.countOf(lease);
   }
 
   /** Returns why a consumer cannot acknowledge a record; null: it holds the record. */
   holderFault(op: Omit<AcknowledgeOp, 'op'>): ErrorInfo | null {
-    if (op.lease !== 0 && this.#find(op)?.get(op.seq)?.lease === op.lease) return null;
+    if (this.#find(op)?.held.get(op.seq)?.lease === op.lease) return null;
     const message = `this consumer does not hold record ${op.seq} any more: nothing was written`;
     return { code: 'FENCED', message };
   }
@@ -107,89 +126,84 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
   /** Marks a record as done. The caller must have checked `holderFault`. */
   acknowledge(name: GroupName, seq: number): void {
     const group = this.#find(name) as Group;
-    const record = group.get(seq);
-    if (record !== undefined) this.#close(group, record);
+    this.#change(group, () => this.#unhold(group, seq));
   }
 
   /** A lease has ended: its records can be delivered again. */
   release(lease: LeaseId): void {
-    for (const [group, seqs] of this.#held.get(lease) ?? []) {
-      for (const seq of seqs) {
-        const record = group.get(seq) as OpenRecord;
-        group.set({ ...record, lease: 0 }, record);
-      }
+    for (const [group, seqs] of this.#holders.of(lease)) {
+      this.#change(group, () => {
+        for (const seq of seqs) group.ready.add(seq, this.#unhold(group, seq));
+      });
     }
-    this.#held.delete(lease);
+    this.#holders.deleteLost(lease);
   }
 
-  /** The records below `firstSeq` were deleted: their delays end, to free the memory. */
-  trimmed(stream: string, firstSeq: number): void {
-    if (this.deadlines.size === 0) return;
-    const end = delayId({ stream, group: '' }, firstSeq);
-    for (;;) {
-      const [id] = this.deadlines.idsFrom(`${stream}\n`);
-      if (id === undefined || id >= end) return;
-      this.#endDelay(this.deadlines.get(id) as DelayRow);
-    }
+  /** Deletes all groups of a stream. @returns their number */
+  deleteAll(stream: string): number {
+    const groups = inOrder(this.#byStream.get(stream));
+    for (const group of groups) this.#delete(group);
+    return groups.length;
   }
 
   expire(uptimeMillis: number): void {
-    for (const delay of this.deadlines.expire(uptimeMillis)) this.#endDelay(delay);
+    this.deadlines.expire(uptimeMillis, this.#endDelay);
   }
 
   freeze(): FrozenPart {
     const groups = inOrder(this.#byStream).flatMap((ofStream) => inOrder(ofStream));
-    const parts = [...groups.map((group) => group.freeze()), this.deadlines.freeze()];
-    return { rows: chained<GroupRow | DelayRow>(parts) };
+    const parts = [...groups.map((group) => group.freeze()), this.#holders.freeze()];
+    return { rows: chained<GroupRow | LostGroupRow>(parts) };
   }
 
-  restore(row: GroupRow | DelayRow): void {
-    if (row.kind === 'delay') {
-      if (this.deadlines.restore(row)) return;
-      throw new StateRowError('a delay out of order');
-    }
+  restore(row: GroupRow | LostGroupRow): void {
     if (row.kind === 'group') {
       if (this.#find(row) !== undefined) throw new StateRowError('a group that exists already');
-      this.#last = this.#create(row, row.nextSeq);
-      this.#last.trimmed = row.trimmed;
+      this.#parts.streamTable.validateOwner(row.owner);
+      const group = this.#create(row, row.owner, row.nextSeq);
+      group.trimmed = row.trimmed;
+      this.#change(group, () => {
+        group.ready.restore(row.ready);
+        group.delayed.restore(row.delayed);
+      });
+      this.#last = group;
       return;
     }
-    const { seq, deliveries, lease, isDelayed } = row;
-    const group = this.#last;
-    if (group === null || seq >= group.nextSeq || group.get(seq) !== undefined) {
-      throw new StateRowError('an open record that its group has not reached');
-    }
-    if (lease !== 0 && !this.#parts.leases.exists(lease)) {
+    if (!this.#parts.leases.exists(row.lease)) {
       throw new StateRowError('a record of a lease that does not exist');
     }
-    this.#set(group, { seq, deliveries, lease, isDelayed }, undefined);
+    if (row.kind === 'lostGroup') return this.#holders.addLost(row);
+    const { seq, deliveries, lease } = row;
+    const group = this.#last;
+    if (group === null || seq >= group.nextSeq || group.held.has(seq)) {
+      throw new StateRowError('an open record that its group has not reached');
+    }
+    this.#change(group, () => this.#hold(group, { seq, deliveries, lease }));
   }
 
   restored(): void {
     this.#last = null;
+    this.deadlines.restored();
   }
 
-  #consume(meta: ApplyMeta, command: Consume): Reply {
-    const fault = this.#consumeFault(command);
+  #consume(meta: ApplyMeta, command: Consume, isAtLimit: boolean): Reply {
+    const fault = this.#consumeFault(command) ?? this.#validateLimits(command, isAtLimit);
     if (fault !== null) return refusedWith(meta, fault);
-    const { stream, lease, createAt, limit } = command;
+    const { streamTable } = this.#parts;
+    const { stream, lease, createAt } = command;
     const { firstSeq, nextSeq } = this.#endsOf(stream);
     const start = Math.min(Math.max(createAt ?? 0, firstSeq), nextSeq);
-    const group = this.#find(command) ?? this.#create(command, start);
-    for (const seq of command.acknowledged) this.acknowledge(command, seq);
-    for (const seq of command.returned) {
-      const record = group.get(seq);
-      if (record?.lease !== lease) continue;
-      this.#set(group, { ...record, lease: 0, deliveries: record.deliveries - 1 }, record);
-    }
-    for (const { seq, delayMillis } of command.retries) {
-      const record = group.get(seq);
-      if (record?.lease !== lease) continue;
-      this.#set(group, { ...record, lease: 0, isDelayed: delayMillis > 0 }, record);
-      if (delayMillis > 0) this.#setDelay(command, seq, delayMillis);
-    }
-    const delivered = this.#deliver(group, lease, Math.min(limit, deliveredAtOnceMax));
+    const group = this.#find(command) ?? this.#create(command, streamTable.newOwner(), start);
+    const cursor = Math.max(group.nextSeq, firstSeq);
+    const delivered = this.#change(group, () => {
+      this.#takeResults(group, command);
+      const limit = Math.min(command.limit, deliveredAtOnceMax, this.#holders.roomOf(lease));
+      const openMax = isAtLimit ? openAtLimitMax : Number.POSITIVE_INFINITY;
+      return this.#deliver(group, lease, limit, openMax);
+    });
     if (command.trims) this.#trim(stream, meta.index);
+    // Each record that was opened may get a row, and one for its delay.
+    streamTable.collect(2 * (group.nextSeq - cursor));
     return { kind: 'delivered', ...delivered, index: meta.index, term: meta.term };
   }
 
@@ -205,6 +219,10 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
       const fault = this.holderFault({ stream, group, lease, seq });
       if (fault !== null) return fault;
     }
+    if (this.#holders.hasLost(lease, { stream, group })) {
+      const message = `the group "${group}" was deleted while this lease held records: use a new lease`;
+      return { code: 'NOT_FOUND', message };
+    }
     if (this.#find(command) !== undefined) return null;
     if (createAt === null) return noGroup(command);
     const message = streamNameFault(stream) ?? streamNameFault(group)?.replace('stream', 'group');
@@ -213,34 +231,88 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
     return { code: 'TOO_LARGE', message: `there are already ${groupsMax} groups: delete one` };
   }
 
+  /** Rejects a command that only asks for records, and would get none because of a limit. An empty
+   * reply would make the consumer ask again at once. Results are never rejected: they make room. */
+  #validateLimits(command: Consume, isAtLimit: boolean): ErrorInfo | null {
+    const { stream, lease, limit, acknowledged, returned, retries } = command;
+    const group = this.#find(command);
+    if (isAtLimit && group === undefined) {
+      const isFirst = !this.#byStream.has(stream) && this.#parts.streams.find(stream) !== undefined;
+      if (!isFirst) return atLimit('no further group');
+    }
+    if (limit === 0 || acknowledged.length + returned.length + retries.length > 0) return null;
+    if (this.#holders.roomOf(lease) === 0) {
+      const message = 'consumers hold too many records: acknowledge some, then ask for more';
+      return { code: 'TOO_LARGE', message };
+    }
+    if (!isAtLimit || group === undefined || group.openCount < openAtLimitMax) return null;
+    const canProceed = group.ready.size > 0 || group.delayed.first < this.#endsOf(stream).firstSeq;
+    return canProceed ? null : atLimit(`at most ${openAtLimitMax} open records in a group`);
+  }
+
+  #takeResults(group: Group, { lease, acknowledged, returned, retries }: Consume): void {
+    const holds = (seq: number): boolean => group.held.get(seq)?.lease === lease;
+    for (const seq of acknowledged) this.#unhold(group, seq);
+    for (const seq of returned) {
+      if (holds(seq)) group.ready.add(seq, this.#unhold(group, seq) - 1);
+    }
+    for (const { seq, delayMillis: ttlMillis } of retries) {
+      if (!holds(seq)) continue;
+      (ttlMillis > 0 ? group.delayed : group.ready).add(seq, this.#unhold(group, seq));
+      if (ttlMillis === 0) continue;
+      const { stream, group: name, owner } = group;
+      this.deadlines.add({ stream, group: name, owner, firstSeq: seq, lastSeq: seq, ttlMillis });
+    }
+  }
+
   /** Delivers open records first, then new ones. A record that was delivered before comes alone: if
    * it makes its consumer crash, no other record is blamed for that. */
-  #deliver(group: Group, lease: number, limit: number) {
+  #deliver(group: Group, lease: number, limit: number, openMax: number) {
     const { firstSeq, nextSeq } = this.#endsOf(group.stream);
     group.trimmed += Math.max(0, firstSeq - group.nextSeq);
     group.nextSeq = Math.max(group.nextSeq, firstSeq);
+    const isDelayed = this.#delayTest(group.stream);
     const seqs: number[] = [];
     for (let passed = 0; seqs.length < limit && passed < passedAtOnceMax; passed++) {
-      const ready = group.firstReady;
-      if (ready === undefined) {
-        if (group.nextSeq === nextSeq) break;
-        const seq = group.nextSeq++;
-        const isDelayed = this.#isDelayed(group.stream, seq);
-        const state = isDelayed ? { deliveries: 0, lease: 0 } : { deliveries: 1, lease };
-        this.#set(group, { seq, ...state, isDelayed }, undefined);
-        if (!isDelayed) seqs.push(seq);
-      } else if (ready.seq < firstSeq) {
-        group.trimmed += 1;
-        this.#close(group, ready);
-      } else {
-        const deliveries = ready.deliveries + 1;
+      if (this.#closeTrimmed(group, firstSeq)) continue;
+      if (group.ready.size > 0) {
+        const seq = group.ready.first;
+        const deliveries = (group.ready.get(seq) as number) + 1;
         if (deliveries > 1 && seqs.length > 0) break;
-        this.#set(group, { ...ready, lease, deliveries }, ready);
-        seqs.push(ready.seq);
+        group.ready.delete(seq);
+        seqs.push(this.#hold(group, { seq, deliveries, lease }));
         if (deliveries > 1) return { seqs, deliveries };
-      }
+      } else if (group.nextSeq < nextSeq && group.openCount < openMax) {
+        const seq = group.nextSeq++;
+        if (isDelayed(seq)) group.delayed.add(seq, 0);
+        else seqs.push(this.#hold(group, { seq, deliveries: 1, lease }));
+      } else break;
     }
     return { seqs, deliveries: 1 };
+  }
+
+  /** Closes an open record that was trimmed, unless it is held. @returns false if there is none. */
+  #closeTrimmed(group: Group, firstSeq: number): boolean {
+    const { ready, delayed } = group;
+    if (ready.first < firstSeq) ready.delete(ready.first);
+    else if (delayed.first < firstSeq) {
+      this.deadlines.remove(group.owner, delayed.first);
+      delayed.delete(delayed.first);
+    } else return false;
+    group.trimmed += 1;
+    return true;
+  }
+
+  /** Returns a test of whether their append has delayed records, for ascending records. */
+  #delayTest(name: string): (seq: number) => boolean {
+    let next: Delay | null | undefined;
+    return (seq) => {
+      if (next === undefined || (next !== null && next.lastSeq < seq)) {
+        const { owner } = this.#parts.streams.find(name) as { readonly owner: number };
+        next = this.deadlines.from(owner, seq);
+      }
+      return next !== null && next.firstSeq <= seq;
+    };
   }
 
   #trim(stream: string, index: Index): void {
@@ -251,63 +323,84 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
     this.#parts.streams.trim(stream, seq, index);
   }
 
-  #set(group: Group, record: OpenRecord, old: OpenRecord | undefined): void {
-    if (old === undefined) this.#openRecords += 1;
-    else this.#unhold(group, old);
-    group.set(record, old);
-    if (record.lease === 0) return;
-    const groups = this.#held.get(record.lease) ?? new Map<Group, Set<number>>();
-    this.#held.set(record.lease, groups);
-    groups.set(group, (groups.get(group) ?? new Set<number>()).add(record.seq));
+  /** @returns the record's sequence */
+  #hold(group: Group, record: HeldRecord): number {
+    group.held.set(record.seq, record);
+    this.#holders.add(record.lease, group, record.seq);
+    return record.seq;
   }
 
-  #close(group: Group, record: OpenRecord): void {
-    this.#openRecords -= 1;
-    this.#unhold(group, record);
-    group.close(record);
+  /** Takes a record from its holder, if it has one. @returns how often it was delivered */
+  #unhold(group: Group, seq: number): number {
+    const record = group.held.get(seq);
+    if (record === undefined) return 0;
+    group.held.delete(seq);
+    this.#holders.delete(record.lease, group, seq);
+    return record.deliveries;
   }
 
-  #unhold(group: Group, { lease, seq }: OpenRecord): void {
-    const groups = this.#held.get(lease);
-    const seqs = groups?.get(group);
-    if (seqs?.delete(seq) === true && seqs.size === 0) groups?.delete(group);
-  }
-
-  #isDelayed(stream: string, seq: number): boolean {
-    if (this.deadlines.size === 0) return false;
-    return this.deadlines.get(delayId({ stream, group: '' }, seq)) !== undefined;
-  }
-
-  #setDelay({ stream, group }: GroupName, seq: number, ttlMillis: number): void {
-    const id = delayId({ stream, group }, seq);
-    this.deadlines.set({ kind: 'delay', id, stream, group, seq, ttlMillis, endMillis: null });
-  }
-
-  #endDelay({ id, stream, group: name, seq }: DelayRow): void {
-    this.deadlines.delete(id);
-    const groups = this.#byStream.get(stream);
-    for (const group of name === '' ? (groups?.values() ?? []) : [groups?.get(name)]) {
-      const record = group?.get(seq);
-      if (record?.isDelayed === true) group?.set({ ...record, isDelayed: false }, record);
+  readonly #endDelay: EndDelay = (delay, workMax) => {
+    const { stream, group: name, owner, firstSeq, lastSeq } = delay;
+    // The timer of a deleted stream or group exists until the garbage is collected.
+    const found = name === '' ? this.#parts.streams.find(stream) : this.#find(delay);
+    const all = found?.owner === owner ? this.#groupsOf(delay) : [];
+    const groups = all.filter(({ delayed }) => delayed.first <= lastSeq);
+    const ended = Math.min(lastSeq - firstSeq + 1, Math.ceil(workMax / groups.length));
+    for (const group of groups) {
+      this.#change(group, () => {
+        for (let seq = firstSeq; seq < firstSeq + ended; seq++) {
+          const deliveries = group.delayed.get(seq);
+          if (deliveries === null) continue;
+          group.delayed.delete(seq);
+          group.ready.add(seq, deliveries);
+        }
+      });
     }
+    return { ended, work: Math.max(1, all.length, ended * groups.length) };
+  };
+
+  /** The groups that a delay applies to. */
+  #groupsOf(delay: Delay): readonly Group[] {
+    if (delay.group !== '') return [this.#find(delay) as Group];
+    return [...(this.#byStream.get(delay.stream)?.values() ?? [])];
   }
 
-  #create({ stream, group: name }: GroupName, nextSeq: number): Group {
-    const group = new Group(stream, name, nextSeq);
-    this.#byStream.set(stream, (this.#byStream.get(stream) ?? new Map()).set(name, group));
+  #create(name: GroupName, owner: number, nextSeq: number): Group {
+    const group = new Group(this.#parts.streamTable.rows, name, owner, nextSeq);
+    this.beforeChange?.(idOf(group));
+    const groups = this.#byStream.get(name.stream) ?? new Map<string, Group>();
+    this.#byStream.set(name.stream, groups.set(name.group, group));
     this.#groups += 1;
+    this.#count(group, 1);
     return group;
   }
 
   #delete(group: Group): void {
-    const { stream, name } = group;
-    for (const record of group.records()) {
-      if (record.isDelayed) this.deadlines.delete(delayId({ stream, group: name }, record.seq));
-      this.#close(group, record);
+    const { stream, group: name } = group;
+    this.beforeChange?.(idOf(group));
+    this.#count(group, -1);
+    for (const { seq, lease } of group.held.values()) {
+      this.#holders.delete(lease, group, seq);
+      this.#holders.addLost({ kind: 'lostGroup', lease, stream, group: name });
     }
+    if (group.rowBytes > 0) this.#parts.streamTable.discardOwner(group.owner);
     const groups = this.#byStream.get(stream);
     if (groups?.delete(name) === true && groups.size === 0) this.#byStream.delete(stream);
     this.#groups -= 1;
+  }
+
+  /** Every change of a group's records runs in here, so that its size is counted. */
+  #change<Result>(group: Group, change: () => Result): Result {
+    this.beforeChange?.(idOf(group));
+    this.#count(group, -1);
+    const result = change();
+    this.#count(group, 1);
+    return result;
+  }
+
+  #count({ heapBytes, rowBytes }: Group, sign: 1 | -1): void {
+    this.#heapBytes += sign * heapBytes;
+    this.#rowBytes += sign * rowBytes;
   }
 
   #find({ stream, group }: GroupName): Group | undefined {
@@ -319,14 +412,19 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | DelayRo
   }
 }
 
-/** Names have no line breaks, so each delay has its own id. The ids of a stream ascend by
- * record. */
-function delayId({ stream, group }: GroupName, seq: number): string {
-  return `${stream}\n${String(seq).padStart(16, '0')}\n${group}`;
+/** Names have no line breaks. */
+function idOf({ stream, group }: GroupName): string {
+  return `${group}\n${stream}`;
 }
 
 function noGroup({ stream, group }: GroupName): ErrorInfo {
   return { code: 'NOT_FOUND', message: `the stream "${stream}" has no group "${group}"` };
+}
+
+function atLimit(allowed: string): ErrorInfo {
+  const todo = 'delete some data, or raise it with quorate user limit';
+  const message = `this user has reached the limit of stored bytes, and gets ${allowed}: ${todo}`;
+  return { code: 'STATE_FULL', message };
 }
 
 /** The values by ascending key: the order of a Map depends on the machine's past. */

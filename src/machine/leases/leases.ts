@@ -32,8 +32,8 @@ import { numbersBehind } from '../new-cluster.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
-/** One entry ends no further lease once this many keys and znodes are deleted. The next entry ends
- * the rest, so that the event loop can run in between. */
+/** One entry ends no further lease once this many keys, znodes and held records are gone. The next
+ * entry ends the rest, so that the event loop can run in between. */
 const keysAtOnceMax = 10_000;
 
 /** A check of permissions reads up to this many keys of a lease one by one. */
@@ -66,9 +66,9 @@ interface LeaseParts {
   /** The store from which leases delete their keys. */
   readonly store: KeyDeletion & { readonly revision: number };
   /** Records age by the same time checkpoints. */
-  readonly streams: { expire(index: Index, uptimeMillis: number): void };
+  readonly streams: { addTimeCheckpoint(index: Index, uptimeMillis: number): void };
   /** Consumers hold records by leases. */
-  readonly groups: { release(lease: LeaseId): void };
+  readonly groups: { heldCount(lease: LeaseId): number; release(lease: LeaseId): void };
   /** ZooKeeper's sessions are leases. */
   readonly znodes: {
     readonly tree: { ephemeralLoadOf(lease: LeaseId): number };
@@ -343,7 +343,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     this.#time = { uptimeMillis, leaseMillis };
     if (graceMillis > 0) this.#extend(leaseMillis, graceMillis);
     const leases = this.#expire(leaseMillis);
-    this.#parts.streams.expire(index, uptimeMillis);
+    this.#parts.streams.addTimeCheckpoint(index, uptimeMillis);
     for (const part of this.#parts.timed) part.expire(uptimeMillis);
     return { kind: 'leasesExpired', leases, leaseMillis, index, term };
   }
@@ -369,6 +369,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
       // Only the first one was prepared. The next entry begins with this one.
       if (ended > 0 && this.#isLarge(id)) break;
       keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
+      keys += this.#parts.groups.heldCount(id);
       keys += this.revoke(id) as number;
       ended += 1;
       if (keys >= keysAtOnceMax) break;

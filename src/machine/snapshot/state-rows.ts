@@ -6,7 +6,7 @@
  *
  * Order: policy · tombstones · history · listings · alarms · leases · keys and their versions ·
  * sessions, each with its replies · time checkpoints · streams, each with the rows that belong to
- * it · consumer groups, each with its open records · delays · idempotency keys · roles and users ·
+ * it · consumer groups, each with its held records · lost groups · idempotency keys · roles and users ·
  * znodes · the rows of the store.
  */
 
@@ -21,7 +21,7 @@ import type { ZnodeRow } from '../znodes/znode-rows.js';
 /** Most bytes of a value in one row. The rest of a longer one follows in `valuePart` rows. */
 export const valuePartBytesMax = 32 * 1024;
 
-/** Most runs, marks or views in one row. */
+/** Most views in one row. */
 export const streamPartMax = 1024;
 
 /** The operator's policy. */
@@ -56,18 +56,72 @@ export interface HistoryRow {
   readonly learnersNext: readonly MemberId[];
 }
 
-/** A stream. The rows of its views, marks and runs follow. */
+/** The numbers of the table of streams in the store (stream-table.ts). */
+export interface StreamTableRow {
+  readonly kind: 'streamTable';
+  readonly lastOwner: number;
+  readonly firstGarbage: number;
+  readonly nextGarbage: number;
+}
+
+/** What is known about the deletions of streams (deleted-streams.ts), besides their rows. */
+export interface DeletionsRow {
+  readonly kind: 'deletions';
+  /** How many are listed, and the entry of the newest. */
+  readonly count: number;
+  readonly lastIndex: Index;
+  /** See `DeletedStreams.forgotten`. */
+  readonly index: Index;
+  readonly recordIndex: Index;
+}
+
+/** The last stream whose age limit was applied, while others have still to follow. */
+export interface AgingRow {
+  readonly kind: 'aging';
+  readonly after: string;
+}
+
+/** The part of a list that is on the heap (chunked-list.ts). `tail` is column by column. */
+export interface ListState {
+  readonly front: number;
+  readonly tailAt: number;
+  readonly tail: readonly number[];
+}
+
+/** The part of a stream's offset index that is on the heap (offset-index.ts). */
+export interface OffsetIndexState {
+  readonly firstSeq: number;
+  readonly nextSeq: number;
+  readonly lastIndex: Index;
+  readonly runs: ListState;
+}
+
+/** The same for its time index (time-index.ts). */
+export interface TimeIndexState {
+  readonly totalBytes: number;
+  readonly frontBytes: number;
+  readonly totalCharged: number;
+  readonly frontCharged: number;
+  /** Time of the last entry with its records, milliseconds since 1970; 0: there is none. */
+  readonly lastMillis: number;
+  readonly marks: ListState;
+}
+
+/** A stream. The rows of its views follow. */
 export interface StreamRow {
   readonly kind: 'stream';
   readonly name: string;
-  readonly firstSeq: number;
-  readonly nextSeq: number;
+  readonly id: Index;
+  /** The number of its rows in the store. */
+  readonly owner: number;
   readonly fence: number;
-  /** Bytes of all records ever appended. */
-  readonly totalBytes: number;
-  /** Time of the last entry with its records, milliseconds since 1970; 0: there is none. */
-  readonly lastMillis: number;
   readonly retention: Retention;
+  /** The last record that has a key, and the last one with a delay; 0: none. */
+  readonly lastKeyedSeq: number;
+  readonly lastDelayedSeq: number;
+  readonly lastTrim: Trim | null;
+  readonly offsets: OffsetIndexState;
+  readonly times: TimeIndexState;
 }
 
 /** Views of a stream, by ascending number. */
@@ -83,70 +137,50 @@ export interface TimeCheckpointRow {
   readonly uptimeMillis: number;
 }
 
-/** Marks of a stream (time-index.ts), beginning with the one at or before the first kept record. */
-export interface TimeIndexRow {
-  readonly kind: 'marks';
-  readonly baseSeq: number;
-  readonly baseMillis: number;
-  readonly baseBytes: number;
-  /** Sequence, time and bytes of each mark in turn, as offsets from the bases. */
-  readonly offsets: Uint32Array;
-}
-
-/** Runs of a stream (offset-index.ts), from that of the first kept record on. */
-export interface OffsetIndexRow {
-  readonly kind: 'runs';
-  readonly baseSeq: number;
-  readonly baseIndex: Index;
-  readonly seqOffsets: Uint32Array;
-  readonly indexOffsets: Uint32Array;
-  readonly recordsPerEntry: Uint16Array;
-}
-
-/** The last trim of a stream. A stream that was never trimmed has no such row. */
-export interface TrimRow {
-  readonly kind: 'trim';
+/** A trim of a stream. */
+export interface Trim {
   /** The entry of the last trimmed record. */
   readonly recordIndex: Index;
   /** The entry that trimmed it. */
   readonly index: Index;
 }
 
-/** Kept records of a stream that have this key, ascending. More rows of the key may follow. */
-export interface RecordKeyRow {
-  readonly kind: 'recordKey';
-  readonly key: string;
-  readonly seqs: readonly number[];
-}
-
-/** A record that a consumer group has reached, but not acknowledged. */
-export interface OpenRecord {
+/** A record that a consumer holds. */
+export interface HeldRecord {
   readonly seq: number;
   /** How often it was delivered. */
   readonly deliveries: number;
-  /** The lease that holds it; 0: none. */
   readonly lease: number;
-  readonly isDelayed: boolean;
 }
 
-/** Rows of a consumer group: the group, then its open records. */
-export type GroupRow =
-  | {
-      readonly kind: 'group';
-      readonly stream: string;
-      readonly group: string;
-      readonly nextSeq: number;
-      readonly trimmed: number;
-    }
-  | ({ readonly kind: 'openRecord' } & OpenRecord);
+/** How many open records of a group are in one state, and the first of them (group.ts). */
+export interface OpenSetState {
+  readonly size: number;
+  readonly first: number | null;
+}
 
-/** The delay of a record, by ascending id. */
-export interface DelayRow extends Deadline<string> {
-  readonly kind: 'delay';
+/** A consumer group. */
+export interface GroupHeadRow {
+  readonly kind: 'group';
   readonly stream: string;
-  /** Empty: all groups of the stream. */
   readonly group: string;
-  readonly seq: number;
+  /** The number of its rows in the store. */
+  readonly owner: number;
+  readonly nextSeq: number;
+  readonly trimmed: number;
+  readonly ready: OpenSetState;
+  readonly delayed: OpenSetState;
+}
+
+/** Rows of a consumer group: the group, then the records that its consumers hold. */
+export type GroupRow = GroupHeadRow | ({ readonly kind: 'heldRecord' } & HeldRecord);
+
+/** A group that was deleted while a lease held records of it (holders.ts). */
+export interface LostGroupRow {
+  readonly kind: 'lostGroup';
+  readonly lease: number;
+  readonly stream: string;
+  readonly group: string;
 }
 
 /** An idempotency key with the reply of its write, by ascending key. */
@@ -262,13 +296,12 @@ export interface ReplyRow {
 
 /** Rows of time checkpoints and streams; streams come by ascending name. */
 export type StreamRows =
+  | StreamTableRow
+  | DeletionsRow
+  | AgingRow
   | TimeCheckpointRow
   | StreamRow
-  | ViewsRow
-  | TimeIndexRow
-  | OffsetIndexRow
-  | TrimRow
-  | RecordKeyRow;
+  | ViewsRow;
 
 /** A row of the store (store/tables.ts), by ascending key. */
 export interface StoredRow {
@@ -290,7 +323,7 @@ export type StateRow =
   | ReplyRow
   | StreamRows
   | GroupRow
-  | DelayRow
+  | LostGroupRow
   | AuthRow
   | ZnodeRow
   | IdempotencyRow

@@ -19,6 +19,8 @@ export const table = {
   leaseKeys: 'l',
   /** Long values of keys. */
   values: 'v',
+  /** The indexes of streams, the open records of groups, and delays. */
+  streams: 'x',
 } as const;
 
 /** The rows of these tables depend on how far a server has removed old versions of keys. So they

@@ -4,9 +4,9 @@
  * they contain (little-endian):
  *
  *     tag · flags u8 (1 expectSeq, 2 fence, 4 view, 8 claim, 16 lastOfKey, 32 delay, 64 key,
- *     128 the claim is for a znode) · the numbers, u64 each (of a claim its create revision) · key
- *     of the claim (u32 length) · key of the records (u32 length, UTF-8) · stream (the same) ·
- *     count u32 · end u32 × count · records
+ *     128 existedAt) · the numbers, u64 each (of a claim its create revision) · key of the claim
+ *     (u32 length), and u8: 1 if it is a znode · key of the records (u32 length, UTF-8) · stream
+ *     (the same) · count u32 · end u32 × count · records
  *
  * `end` is where a record ends within `records`, so that each one is found in one step. All errors
  * are WireErrors.
@@ -15,15 +15,15 @@
 import {
   batchRecordsMax,
   commandBytesMax,
-  recordKeyBytesMax,
   streamViewsReported,
 } from '../../base/limits.js';
 import { decodeUtf8, utf8Length } from '../../base/utf8.js';
 import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import {
-  type Format,
+  flag,
   list,
+  maybe,
   numbers,
   optional,
   record,
@@ -49,10 +49,12 @@ import type {
 import type { AppendOp } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
 import {
-  type OffsetIndexRow,
+  type ListState,
+  type OffsetIndexState,
   type StreamRows,
   streamPartMax,
-  type TimeIndexRow,
+  type TimeIndexState,
+  type Trim,
 } from '../snapshot/state-rows.js';
 
 /** The op code of an append. */
@@ -71,7 +73,10 @@ const hasClaim = 8;
 const hasLastOfKey = 16;
 const hasDelay = 32;
 const hasKey = 64;
-const claimsZnode = 128;
+const hasExistedAt = 128;
+
+/** The flags that stand for a condition. */
+const hasConditions = 255 - hasDelay - hasKey;
 
 /** The optional fields of an append. */
 type AppendOptions = Pick<AppendOp, 'key' | 'delayMillis' | 'conditions'>;
@@ -88,7 +93,7 @@ function appendBytes(append: Append): number {
   for (let i = 0; i < count; i++) size += (records[i] as Uint8Array).length;
   if (tag !== null) size += tagBytes;
   if (key !== undefined) size += 4 + utf8Length(key);
-  const claim = conditions?.claim === undefined ? 0 : 4 + conditions.claim.key.length;
+  const claim = conditions?.claim === undefined ? 0 : 5 + conditions.claim.key.length;
   return size + numberBytes(flagsOf(append)) + claim;
 }
 
@@ -162,22 +167,22 @@ export function peekKey(bytes: Uint8Array): string | undefined {
 function flagsOf({ key, delayMillis, conditions }: AppendOptions): number {
   const flags = (key === undefined ? 0 : hasKey) | (delayMillis === undefined ? 0 : hasDelay);
   if (conditions === undefined) return flags;
-  const { expectSeq, fence, view, claim, lastOfKey } = conditions;
+  const { expectSeq, fence, view, claim, lastOfKey, existedAt } = conditions;
   return (
     flags |
     (expectSeq === null ? 0 : hasExpectSeq) |
     (fence === null ? 0 : hasFence) |
     (view === null ? 0 : hasView) |
     (claim === undefined ? 0 : hasClaim) |
-    (claim?.isZnode ? claimsZnode : 0) |
+    (existedAt === undefined ? 0 : hasExistedAt) |
     (lastOfKey === undefined ? 0 : hasLastOfKey)
   );
 }
 
-/** Each flag below `hasKey` stands for one number. */
+/** Each flag except `hasKey` stands for one number. */
 function numberBytes(flags: number): number {
   let bytes = 0;
-  for (let rest = flags % hasKey; rest > 0; rest >>= 1) bytes += 8 * (rest & 1);
+  for (let rest = flags & ~hasKey; rest > 0; rest >>= 1) bytes += 8 * (rest & 1);
   return bytes;
 }
 
@@ -185,12 +190,16 @@ function writeOptions(writer: ByteWriter, options: AppendOptions): void {
   const flags = flagsOf(options);
   writer.u8(flags);
   if (flags === 0) return;
-  const { expectSeq, fence, view: number, claim, lastOfKey } = options.conditions ?? {};
+  const { expectSeq, fence, view: number, claim, lastOfKey, existedAt } = options.conditions ?? {};
   const { key, delayMillis } = options;
-  for (const each of [expectSeq, fence, number, claim?.createRevision, lastOfKey, delayMillis]) {
+  const revision = claim?.createRevision;
+  for (const each of [expectSeq, fence, number, revision, lastOfKey, delayMillis, existedAt]) {
     if (each !== undefined && each !== null) writer.u64(each);
   }
-  if (claim !== undefined) writer.bytes(claim.key, commandBytesMax, 'key');
+  if (claim !== undefined) {
+    writer.bytes(claim.key, commandBytesMax, 'key');
+    flag.write(writer, claim.isZnode === true);
+  }
   if (key !== undefined) writer.utf8(key, commandBytesMax, 'key');
 }
 
@@ -201,26 +210,28 @@ function optionsOf(bytes: Uint8Array): AppendOptions | null {
   const flags = bytes[at] as number;
   if (flags === 0) return null;
   const reader = new ByteReader(bytes, at + 1);
-  const next = (flag: number): number | null => ((flags & flag) === 0 ? null : reader.u64());
+  const next = (bit: number): number | null => ((flags & bit) === 0 ? null : reader.u64());
   const always = { expectSeq: next(hasExpectSeq), fence: next(hasFence), view: next(hasView) };
   const createRevision = next(hasClaim);
   const lastOfKey = next(hasLastOfKey);
   const delayMillis = next(hasDelay);
+  const existedAt = next(hasExistedAt);
   const conditions = {
     ...always,
     ...(createRevision !== null && {
       claim: {
         key: reader.bytes(commandBytesMax, 'key'),
         createRevision,
-        ...((flags & claimsZnode) !== 0 && { isZnode: true }),
+        ...(flag.read(reader) && { isZnode: true }),
       },
     }),
     ...(lastOfKey !== null && { lastOfKey }),
+    ...(existedAt !== null && { existedAt }),
   };
   return {
     ...((flags & hasKey) !== 0 && { key: reader.utf8(commandBytesMax, 'key') }),
     ...(delayMillis !== null && { delayMillis }),
-    ...(flags % hasDelay !== 0 && { conditions }),
+    ...((flags & hasConditions) !== 0 && { conditions }),
   };
 }
 
@@ -229,19 +240,17 @@ function nameOfAppend(bytes: Uint8Array): number {
   if (bytes.length < headBytes || bytes[0] !== appendCode || bytes[1] !== commandVersion) {
     throw new WireError('not an append command');
   }
-  const flag = bytes[2] as number;
-  if (flag > 1) throw new WireError(`a flag of value ${flag}`);
-  const flagsAt = headBytes + (flag === 1 ? tagBytes : 0);
+  const tagFlag = bytes[2] as number;
+  if (tagFlag > 1) throw new WireError(`a flag of value ${tagFlag}`);
+  const flagsAt = headBytes + (tagFlag === 1 ? tagBytes : 0);
   return flagsAt + optionsLength(bytes, flagsAt);
 }
 
 /** The size of the optional fields with their flags. */
 function optionsLength(bytes: Uint8Array, at: number): number {
   const flags = bytes[at] ?? 0;
-  if ((flags & (claimsZnode | hasClaim)) === claimsZnode)
-    throw new WireError(`an append with flags ${flags}`);
   let length = 1 + numberBytes(flags);
-  if ((flags & hasClaim) !== 0) length += 4 + u32At(bytes, at + length);
+  if ((flags & hasClaim) !== 0) length += 5 + u32At(bytes, at + length);
   if ((flags & hasKey) !== 0) length += 4 + u32At(bytes, at + length);
   return length;
 }
@@ -335,10 +344,15 @@ const commands: CommandFormats<StreamCommand> = {
     code: 8,
     weight: ({ stream, change }, hasStream) => {
       if (change.kind === 'trim') return 'frees';
-      if (!hasStream(stream)) return 'adds';
+      if (change.kind === 'openView' || !hasStream(stream)) return 'adds';
       return change.kind === 'setRetention' ? 'frees' : 'keeps';
     },
-    body: record({ tag: sessionTag, stream: streamName, change: changes }),
+    body: record({ tag: sessionTag, stream: streamName, change: changes, existedAt: maybe(u64) }),
+  },
+  deleteStream: {
+    code: 33,
+    weight: 'frees',
+    body: record({ tag: sessionTag, stream: streamName, existedAt: maybe(u64) }),
   },
 };
 
@@ -352,6 +366,7 @@ const streamView = record<StreamView>({ view: u64, firstSeq: u64, endSeq: u64OrN
 
 /** The format of a stream's state. */
 export const streamState = record<StreamState>({
+  id: u64,
   firstSeq: u64,
   nextSeq: u64,
   bytes: u64,
@@ -376,87 +391,48 @@ const appended: Variants<StreamReply, 'kind'>['appended']['body'] = {
 const replies: Variants<StreamReply, 'kind'> = {
   appended: { code: 3, body: appended },
   streamChanged: { code: 8, body: record({ ...place, state: streamState }) },
+  streamDeleted: { code: 33, body: record({ ...place, records: u64, groups: u64 }) },
 };
 
-/** Typed arrays are written element by element, and read into new arrays. */
-const marks: Format<Omit<TimeIndexRow, 'kind'>> = {
-  write: (writer, { offsets, ...row }) => {
-    writer.u64(row.baseSeq);
-    writer.u64(row.baseMillis);
-    writer.u64(row.baseBytes);
-    writer.u16(offsets.length / 3);
-    for (let i = 0; i < offsets.length; i++) writer.u32(offsets[i] as number);
-  },
-  read: (reader) => {
-    const baseSeq = reader.u64();
-    const baseMillis = reader.u64();
-    const baseBytes = reader.u64();
-    const offsets = new Uint32Array(3 * partCount(reader.u16()));
-    for (let i = 0; i < offsets.length; i++) offsets[i] = reader.u32();
-    return { baseSeq, baseMillis, baseBytes, offsets };
-  },
-};
+const listState = record<ListState>({ front: u64, tailAt: u64, tail: numbers });
 
-const runs: Format<Omit<OffsetIndexRow, 'kind'>> = {
-  write: (writer, { seqOffsets, indexOffsets, recordsPerEntry, ...row }) => {
-    writer.u64(row.baseSeq);
-    writer.u64(row.baseIndex);
-    writer.u16(seqOffsets.length);
-    for (let i = 0; i < seqOffsets.length; i++) {
-      writer.u32(seqOffsets[i] as number);
-      writer.u32(indexOffsets[i] as number);
-      writer.u16(recordsPerEntry[i] as number);
-    }
-  },
-  read: (reader) => {
-    const baseSeq = reader.u64();
-    const baseIndex = reader.u64();
-    const count = partCount(reader.u16());
-    const seqOffsets = new Uint32Array(count);
-    const indexOffsets = new Uint32Array(count);
-    const recordsPerEntry = new Uint16Array(count);
-    for (let i = 0; i < count; i++) {
-      seqOffsets[i] = reader.u32();
-      indexOffsets[i] = reader.u32();
-      const records = reader.u16();
-      if (records > batchRecordsMax) throw new WireError(`an entry of ${records} records`);
-      recordsPerEntry[i] = records;
-    }
-    return { baseSeq, baseIndex, seqOffsets, indexOffsets, recordsPerEntry };
-  },
-};
+const offsets = record<OffsetIndexState>({ firstSeq: u64, nextSeq: u64, lastIndex: u64, runs: listState });
 
-function partCount(count: number): number {
-  if (count === 0 || count > streamPartMax) throw new WireError(`${count} things in a part`);
-  return count;
-}
+const times = record<TimeIndexState>({
+  totalBytes: u64,
+  frontBytes: u64,
+  totalCharged: u64,
+  frontCharged: u64,
+  lastMillis: u64,
+  marks: listState,
+});
+
+const storedName = text(nameBytesMax, 'stream name');
 
 const rows: RowFormats<StreamRows> = {
+  streamTable: { code: 11, body: record({ lastOwner: u64, firstGarbage: u64, nextGarbage: u64 }) },
+  deletions: { code: 12, body: record({ count: u64, lastIndex: u64, index: u64, recordIndex: u64 }) },
+  aging: { code: 23, body: record({ after: storedName }) },
   reading: { code: 22, body: record({ index: u64, uptimeMillis: u64 }) },
   stream: {
     code: 9,
     body: record({
-      name: text(nameBytesMax, 'stream name'),
-      firstSeq: u64,
-      nextSeq: u64,
+      name: storedName,
+      id: u64,
+      owner: u64,
       fence: u64,
-      totalBytes: u64,
-      lastMillis: u64,
       retention,
+      lastKeyedSeq: u64,
+      lastDelayedSeq: u64,
+      lastTrim: optional(record<Trim>({ recordIndex: u64, index: u64 })),
+      offsets,
+      times,
     }),
   },
   views: {
     code: 10,
     place: 'among',
     body: record({ views: list(u16, streamView, streamPartMax, 'views') }),
-  },
-  marks: { code: 11, place: 'among', body: marks },
-  runs: { code: 12, place: 'among', body: runs },
-  trim: { code: 23, place: 'among', body: record({ recordIndex: u64, index: u64 }) },
-  recordKey: {
-    code: 24,
-    place: 'among',
-    body: record({ key: text(recordKeyBytesMax, 'key'), seqs: numbers }),
   },
 };
 

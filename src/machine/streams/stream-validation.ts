@@ -14,6 +14,7 @@ import {
   recordKeyBytesMax,
 } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
+import type { Index } from '../../raft/types.js';
 import type { Retention, StreamChange } from '../commands/commands.js';
 import type { AppendConditions, AppendOp } from '../commands/key-commands.js';
 import type { Stream } from './stream.js';
@@ -46,6 +47,17 @@ export function payloadBytes(records: readonly Uint8Array[]): number {
   let bytes = 0;
   for (let i = 0; i < records.length; i++) bytes += (records[i] as Uint8Array).length;
   return bytes;
+}
+
+/** Returns why a stream is not the one that existed at a log entry; null: it is, or none is given. */
+export function validateSameStream(
+  stream: { readonly id: Index } | null | undefined,
+  name: string,
+  existedAt: Index | undefined,
+): ErrorInfo | null {
+  if (existedAt === undefined || (stream != null && stream.id <= existedAt)) return null;
+  const message = `the stream "${name}" was deleted: discard its sequence numbers, views and fences`;
+  return { code: 'NOT_FOUND', message };
 }
 
 /** Returns why the condition on the last record of a key does not hold; null when it does. */

@@ -11,52 +11,58 @@
 import { assert } from '../../base/assert.js';
 import type { Index } from '../../raft/types.js';
 import type { RecordPlace, Retention, StreamState } from '../commands/commands.js';
-import type {
-  OffsetIndexRow,
-  RecordKeyRow,
-  StreamRow,
-  StreamRows,
-  TimeIndexRow,
-  TrimRow,
-} from '../snapshot/state-rows.js';
+import { StateRowError, type StreamRow, type StreamRows, type Trim } from '../snapshot/state-rows.js';
+import type { StreamRowsAt } from './chunked-list.js';
 import { OffsetIndex } from './offset-index.js';
-import { RecordKeys, type SeqRange } from './record-keys.js';
+import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.js';
+import { section, spanOf } from './stream-table.js';
 import { StreamViews } from './stream-views.js';
 import { type Interval, TimeIndex } from './time-index.js';
 
 const unlimited: Retention = { recordsMax: null, bytesMax: null, ageMillisMax: null };
 
+/** Estimated bytes of a stream without records, and of a view, in V8. */
+const streamCost = 1500;
+const viewCost = 60;
+
+/** A user pays this for each record besides its data, so that empty ones are not free. */
+const recordCost = 16;
+
 /** See the head of the file. */
 export class Stream {
   readonly name: string;
+  /** See `StreamState.id`. */
+  readonly id: Index;
   /** The `Streams` epoch it was made in. An older one means frozen: copied before it changes. */
   readonly epoch: number;
-  readonly views: StreamViews;
+  readonly #at: StreamRowsAt;
   readonly #runs: OffsetIndex;
   readonly #marks: TimeIndex;
+  #views = new StreamViews();
   #fence = 0;
   #retention = unlimited;
-  /** Null: no kept record has a key. */
-  #keys: RecordKeys | null = null;
-  #lastTrim: TrimRow | null = null;
+  /** A trim behind these records need not look for rows of keys, or of delays. */
+  #lastKeyedSeq = 0;
+  #lastDelayedSeq = 0;
+  #lastTrim: Trim | null = null;
 
-  /** @param of the stream to copy; null: create an empty one */
-  constructor(name: string, epoch: number, of: Stream | null = null) {
+  /** Creates an empty stream. */
+  constructor({ name, id }: Pick<StreamRow, 'name' | 'id'>, epoch: number, at: StreamRowsAt) {
     this.name = name;
+    this.id = id;
     this.epoch = epoch;
-    if (of === null) {
-      this.views = new StreamViews();
-      this.#runs = new OffsetIndex();
-      this.#marks = new TimeIndex();
-      return;
-    }
-    this.views = of.views.copy();
-    this.#runs = of.#runs.copy();
-    this.#marks = of.#marks.copy();
-    this.#fence = of.#fence;
-    this.#retention = of.#retention;
-    this.#keys = of.#keys === null ? null : new RecordKeys(of.#keys);
-    this.#lastTrim = of.#lastTrim;
+    this.#at = at;
+    this.#runs = new OffsetIndex(at);
+    this.#marks = new TimeIndex(at);
+  }
+
+  /** The number of its rows (stream-table.ts). */
+  get owner(): number {
+    return this.#at.owner;
+  }
+
+  get views(): StreamViews {
+    return this.#views;
   }
 
   /** The first kept record; `nextSeq` when there is none. */
@@ -79,29 +85,32 @@ export class Stream {
     return this.#retention;
   }
 
-  /** See `StreamState.bytes`. */
-  get recordBytes(): number {
-    return this.#marks.bytes;
-  }
-
-  /** Bytes of its indexes in memory. */
-  get heldBytes(): number {
-    return this.#runs.bytes + this.#marks.heldBytes;
-  }
-
-  /** Bytes of the index of its record keys, which is in the heap. */
+  /** Estimated bytes on the heap. */
   get heapBytes(): number {
-    return this.#keys?.bytesWith(this.nextSeq - this.firstSeq) ?? 0;
+    const indexes = this.#runs.heapBytes + this.#marks.heapBytes;
+    return streamCost + this.name.length + this.#views.count * viewCost + indexes;
+  }
+
+  /** Estimated bytes in the store: its indexes, record keys and delays. */
+  get rowBytes(): number {
+    return this.#runs.rowBytes + this.#marks.rowBytes;
+  }
+
+  /** Estimated bytes of all that it keeps, including its records in the log. */
+  get storedBytes(): number {
+    const records = this.#marks.bytes + (this.nextSeq - this.firstSeq) * recordCost;
+    return this.heapBytes + this.rowBytes + records;
   }
 
   /** Null: it was never trimmed. */
-  get lastTrim(): TrimRow | null {
+  get lastTrim(): Trim | null {
     return this.#lastTrim;
   }
 
   /** The state that clients see. */
   state(): StreamState {
     return {
+      id: this.id,
       firstSeq: this.firstSeq,
       nextSeq: this.nextSeq,
       bytes: this.#marks.bytes,
@@ -124,23 +133,29 @@ export class Stream {
     return seq;
   }
 
-  /** Sets the key of a new record. Call it in the order of the records. */
-  setKey(seq: number, key: string): void {
-    this.#keys ??= new RecordKeys();
-    this.#keys.add(key, seq);
-    this.#keys.sweep(this.firstSeq);
+  /** Sets the key of kept records of the last entry. Call it in the order of the records. */
+  setKey(firstSeq: number, lastSeq: number, key: string): void {
+    const first = this.locate(firstSeq, 1)[0] as RecordPlace;
+    this.#marks.charge(addKeyedRecords(this.#at, key, first, lastSeq - firstSeq + 1));
+    this.#lastKeyedSeq = lastSeq;
+  }
+
+  /** Notes that records of the last entry have a delay, whose rows have this size. */
+  noteDelay(lastSeq: number, bytes: number): void {
+    this.#marks.charge(bytes);
+    this.#lastDelayedSeq = lastSeq;
   }
 
   /** The last kept record with this key; 0: there is none. */
   lastOfKey(key: string): number {
-    return this.#keys?.last(key, this.firstSeq) ?? 0;
+    return this.locateKey({ key, range: [1, this.nextSeq], limit: 1, backwards: true })[0]?.seq ?? 0;
   }
 
-  /** See `RecordKeys.find`. */
-  locateKey(key: string, [from, end]: SeqRange, limit: number, backwards: boolean): RecordPlace[] {
-    const range = [Math.max(from, this.firstSeq), end] as const;
-    const seqs = this.#keys?.find(key, range, limit, backwards) ?? [];
-    return seqs.flatMap((seq) => this.locate(seq, 1));
+  /** Finds kept records of a key, ascending. */
+  locateKey(query: KeyQuery): RecordPlace[] {
+    const [from, end] = query.range;
+    const range = [Math.max(from, this.firstSeq), Math.min(end, this.#lastKeyedSeq + 1)] as const;
+    return findKeyedRecords(this.#at, { ...query, range });
   }
 
   /** Activates a fence. An older one has no effect. */
@@ -165,14 +180,21 @@ export class Stream {
   trim(beforeSeq: number, index: Index): void {
     const seq = Math.min(beforeSeq, this.nextSeq);
     if (seq <= this.firstSeq) return;
-    const [last] = this.locate(seq - 1, 1);
-    this.#lastTrim = { kind: 'trim', recordIndex: (last as RecordPlace).index, index };
-    if (seq === this.nextSeq) this.#keys = null;
-    else this.#keys?.trim(seq, seq - this.firstSeq);
+    const { table, owner } = this.#at;
+    const { firstSeq } = this;
+    this.#lastTrim = this.trimAt(seq, index);
+    if (this.#lastKeyedSeq >= firstSeq) table.discard(spanOf(owner, section.keysBySeq, firstSeq, seq));
+    if (this.#lastDelayedSeq >= firstSeq) table.discard(spanOf(owner, section.delays, firstSeq, seq));
     this.#runs.trim(seq);
     if (seq === this.nextSeq) this.#marks.trimAll();
     else this.#marks.trim(seq);
     this.views.trim(seq);
+  }
+
+  /** What `lastTrim` would be after such a trim. @param beforeSeq at most `nextSeq` */
+  trimAt(beforeSeq: number, index: Index): Trim | null {
+    if (beforeSeq <= this.firstSeq) return this.#lastTrim;
+    return { recordIndex: (this.locate(beforeSeq - 1, 1)[0] as RecordPlace).index, index };
   }
 
   /** Sets how much it keeps. It applies with the next append or time checkpoint. */
@@ -204,41 +226,55 @@ export class Stream {
     return { fromSeq: Math.max(found.fromSeq, firstSeq), toSeq: Math.min(found.toSeq, nextSeq) };
   }
 
+  /** Returns a copy with the same rows. Only one of the two may change from now on.
+   * @param reader a view of the rows at this moment, for a copy that is only read while they change */
+  copy(epoch: number, reader = this.#at.reader): Stream {
+    const copy = new Stream(this, epoch, { ...this.#at, reader });
+    copy.#take(this.#row());
+    copy.#views = this.#views.copy();
+    return copy;
+  }
+
   /** Yields its rows. Do not iterate after a change: it is copied before that (`Streams.own`). */
   *rows(): Generator<StreamRows> {
-    const { name, firstSeq, nextSeq } = this;
-    const fence = this.#fence;
-    const { totalBytes, lastMillis } = this.#marks;
-    const retention = this.#retention;
-    const bounds = { firstSeq, nextSeq, totalBytes, lastMillis };
-    yield { kind: 'stream', name, ...bounds, fence, retention };
+    yield this.#row();
     yield* this.views.rows();
-    yield* this.#marks.rowsKept();
-    yield* this.#runs.rows();
-    if (this.#lastTrim !== null) yield this.#lastTrim;
-    yield* this.#keys?.rows([firstSeq, nextSeq]) ?? [];
   }
 
-  /** Restores a row of one of its parts. @throws StateRowError when it does not fit. */
-  restorePart(row: TimeIndexRow | OffsetIndexRow | TrimRow | RecordKeyRow): void {
-    if (row.kind === 'marks') this.#marks.restoreTimeIndex(row);
-    else if (row.kind === 'runs') this.#runs.restoreOffsetIndex(row);
-    else if (row.kind === 'trim') this.#lastTrim = row;
-    else {
-      this.#keys ??= new RecordKeys();
-      this.#keys.restore(row);
+  /** Restores an empty stream, after its views. @param lastIndex the end of the log.
+   * @throws StateRowError when the rows contradict each other. */
+  restore(row: StreamRow, lastIndex: Index): void {
+    if (Math.max(row.id, row.offsets.lastIndex) > lastIndex) {
+      throw new StateRowError('a stream with entries after the end of the log');
     }
+    this.#take(row);
+    this.views.restored(this.nextSeq);
   }
 
-  /** Called after the last row. @param lastIndex the end of the log. @throws StateRowError when the
-   * rows contradict each other. */
-  restored(row: StreamRow, lastIndex: Index): void {
-    const { firstSeq, nextSeq, fence, retention } = row;
-    this.#runs.restored(firstSeq, nextSeq, lastIndex);
-    this.#marks.restored(row);
-    this.views.restored(nextSeq);
-    this.#fence = fence;
-    this.setRetention(retention);
+  #row(): StreamRow {
+    return {
+      kind: 'stream',
+      name: this.name,
+      id: this.id,
+      owner: this.owner,
+      fence: this.#fence,
+      retention: this.#retention,
+      lastKeyedSeq: this.#lastKeyedSeq,
+      lastDelayedSeq: this.#lastDelayedSeq,
+      lastTrim: this.#lastTrim,
+      offsets: this.#runs.freeze(),
+      times: this.#marks.freeze(),
+    };
+  }
+
+  #take(row: StreamRow): void {
+    this.#runs.restore(row.offsets);
+    this.#marks.restore(row.times, this.firstSeq < this.nextSeq ? this.nextSeq : null);
+    this.#fence = row.fence;
+    this.setRetention(row.retention);
+    this.#lastKeyedSeq = row.lastKeyedSeq;
+    this.#lastDelayedSeq = row.lastDelayedSeq;
+    this.#lastTrim = row.lastTrim;
   }
 
   #retain(index: Index): void {

@@ -1,7 +1,9 @@
 /**
  * All streams by name. The records themselves are stored only once, in the log; a stream contains
  * the log entries of its sequences. It is created by its first record, by sealing it or by setting
- * its retention. It is never deleted.
+ * its retention. A deleted stream leaves nothing under its name: the next one is new in every way,
+ * and has another id.
+ * Source: docs/adr/0120.
  */
 
 import sortedBTree from 'sorted-btree';
@@ -13,6 +15,7 @@ import type {
   Append,
   ApplyMeta,
   ChangeStream,
+  DeleteStream,
   RecordPlace,
   Reply,
   StreamChange,
@@ -22,9 +25,13 @@ import type {
 import type { AppendOp, AppendOpResult, Claim } from '../commands/key-commands.js';
 import { refused, refusedWith } from '../commands/refused.js';
 import { streamNameFault } from '../commands/stream-name.js';
+import type { Timed } from '../deadlines.js';
+import { type Delays, delayBytes } from '../groups/delays.js';
 import { StateRowError, type StreamRow, type StreamRows } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import { DeletedStreams } from './deleted-streams.js';
 import { Stream } from './stream.js';
+import type { StreamTable } from './stream-table.js';
 import {
   appendFault,
   changeFault,
@@ -32,6 +39,7 @@ import {
   payloadBytes,
   recordsFault,
   tooManyRecords,
+  validateSameStream,
 } from './stream-validation.js';
 import { TimeCheckpoints } from './time-checkpoints.js';
 
@@ -44,6 +52,13 @@ const readingPart = 100;
 /** Shortest and longest interval between time checkpoints, milliseconds. */
 const readingMillisMin = 1000;
 const readingMillisMax = 600_000;
+
+/** One time checkpoint applies the age limits of this many streams. The leader writes the next one
+ * at once if more are left. */
+const agedAtOnceMax = 500;
+
+/** An append adds at most this many rows for its key, its delay and the indexes. */
+const rowsPerAppend = 6;
 
 /** Which streams to list. */
 export interface StreamsPage {
@@ -63,38 +78,40 @@ export interface StreamsFound {
 
 type StreamTree = InstanceType<typeof sortedBTree.default<string, Stream>>;
 
-/** Estimated bytes of a stream without records in V8. */
-const streamCost = 1500;
-
 /** The parts of the machine that streams use. */
 interface StreamParts {
   /** Returns why a claim does not hold; null: it holds. */
   readonly keys: { claimFault(claim: Claim): ErrorInfo | null };
   readonly znodes: StreamParts['keys'];
-  readonly groups: {
-    delay(stream: string, seq: number, delayMillis: number): void;
-    trimmed(stream: string, firstSeq: number): void;
-  };
+  readonly groups: { readonly deadlines: Pick<Delays, 'add'>; deleteAll(stream: string): number };
+  readonly streamTable: StreamTable;
 }
 
 /** The streams of a machine. Before you change a stream, get it from `own`. */
-export class Streams implements StatePart<StreamCommand, StreamRows> {
-  /** Called before a stream is created or changed. */
+export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
+  /** Called before a stream is created, changed or deleted. */
   beforeChange: ((name: string) => void) | null = null;
+  readonly deletions: DeletedStreams;
   readonly #parts: StreamParts;
   /** For fast lookups. */
   readonly #byName = new Map<string, Stream>();
   /** In the order of JavaScript strings, by UTF-16 units. */
   readonly #inOrder: StreamTree = new sortedBTree.default(undefined, compareNames);
   /** Streams with an age limit: time alone may trim them. */
-  readonly #aging = new Set<Stream>();
+  readonly #aging = new sortedBTree.default<string, undefined>(undefined, compareNames);
+  /** The last one that a time checkpoint has trimmed, while others are left; empty: none is left. */
+  #agedName = '';
   readonly #timeCheckpoints = new TimeCheckpoints();
-  /** Streams that have got records since `takeGrown`. This is not part of the state. */
-  readonly #grown = new Set<string>();
+  /** Streams that have got records or were deleted since `takeChanged`. No part of the state. */
+  readonly #changed = new Set<string>();
   /** The shortest age limit. */
   #shortestAgeMillis = Number.POSITIVE_INFINITY;
   /** Whether a stream with an age limit may contain records. */
   #holdsAging = false;
+  /** The sums of the estimates of all streams, except the one that changed last. */
+  #heapBytes = 0;
+  #rowBytes = 0;
+  #uncounted: Stream | null = null;
   /** The number of times that the streams were frozen. */
   #epoch = 0;
 
@@ -103,16 +120,26 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
 
   constructor(parts: StreamParts) {
     this.#parts = parts;
+    this.deletions = new DeletedStreams(parts.streamTable.rows);
   }
 
   apply(meta: ApplyMeta, command: StreamCommand): Reply {
-    return command.op === 'append' ? this.#append(meta, command) : this.#doChange(meta, command);
+    if (command.op === 'append') return this.#append(meta, command);
+    const reply = command.op === 'deleteStream' ? this.#delete(meta, command) : this.#doChange(meta, command);
+    if (reply.kind !== 'refused') this.#parts.streamTable.collect();
+    return reply;
   }
 
-  /** Not included: the indexes of records, which StateWeight measures. */
+  /** Not included: the records, which are in the log, and garbage. */
   get weight(): Weight {
-    const heap = this.size * streamCost;
-    return { heap, total: heap };
+    const heap = this.#heapBytes + (this.#uncounted?.heapBytes ?? 0);
+    return { heap, total: heap + this.#rowBytes + (this.#uncounted?.rowBytes ?? 0) };
+  }
+
+  /** Asks for the next time checkpoint at once while the last one has left work. */
+  get deadlines(): Timed['deadlines'] {
+    const hasWork = this.#agedName !== '' || this.#parts.streamTable.hasGarbage;
+    return { hasFresh: false, nextEndMillis: hasWork ? -1 : null };
   }
 
   /** Returns the stream of that name, if it exists. */
@@ -120,24 +147,27 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     return this.#byName.get(name);
   }
 
-  /** Creates a stream. The name must be unused. */
-  make(name: string): Stream {
+  /** Creates a stream, ready for a change. The name must be unused. @param id the present entry */
+  make(name: string, id: Index, owner = this.#parts.streamTable.newOwner()): Stream {
     this.beforeChange?.(name);
-    const stream = new Stream(name, this.#epoch);
+    const table = this.#parts.streamTable;
+    const stream = new Stream({ name, id }, this.#epoch, { table, reader: table.rows, owner });
     this.#byName.set(name, stream);
     this.#inOrder.set(name, stream);
+    this.#setUncounted(stream);
     return stream;
   }
 
-  /** Returns a stream for a change. If it is frozen, a copy takes its place. */
+  /** Returns a stream for a change, which must end before the next call of `own` or `make`. If the
+   * stream is frozen, a copy takes its place. */
   own(found: Stream): Stream {
     this.beforeChange?.(found.name);
+    this.#uncount(found);
     if (found.epoch === this.#epoch) return found;
-    const { name } = found;
-    const copy = new Stream(name, this.#epoch, found);
-    this.#byName.set(name, copy);
-    this.#inOrder.set(name, copy);
-    if (this.#aging.delete(found)) this.#aging.add(copy);
+    const copy = found.copy(this.#epoch);
+    this.#byName.set(copy.name, copy);
+    this.#inOrder.set(copy.name, copy);
+    this.#uncounted = copy;
     return copy;
   }
 
@@ -152,8 +182,8 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
         return this.trim(stream.name, change.beforeSeq, index);
       case 'setRetention':
         stream.setRetention(change);
-        if (change.ageMillisMax === null) this.#aging.delete(stream);
-        else this.#ages(stream, change.ageMillisMax);
+        if (change.ageMillisMax === null) this.#aging.delete(stream.name);
+        else this.#ages(stream.name, change.ageMillisMax);
         return;
       default:
         return unreachable(change);
@@ -164,26 +194,19 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   trim(name: string, beforeSeq: number, index: Index): void {
     const stream = this.find(name);
     if (stream === undefined || beforeSeq <= stream.firstSeq) return;
-    const own = this.own(stream);
-    own.trim(beforeSeq, index);
-    this.#parts.groups.trimmed(name, own.firstSeq);
+    this.own(stream).trim(beforeSeq, index);
   }
 
-  /**
-   * Applies the time checkpoint at `index`, and deletes records that are too old. No record is
-   * deleted before it has reached the age limit (time-checkpoints.ts).
-   */
-  expire(index: Index, uptimeMillis: number): void {
+  /** Applies the time checkpoint at `index`. Call `expire` next. */
+  addTimeCheckpoint(index: Index, uptimeMillis: number): void {
     this.#timeCheckpoints.take(index, uptimeMillis);
-    this.#shortestAgeMillis = Number.POSITIVE_INFINITY;
-    this.#holdsAging = false;
-    for (const stream of [...this.#aging]) {
-      const ageMillisMax = stream.retention.ageMillisMax as number;
-      const seq = stream.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
-      this.trim(stream.name, seq, index);
-      this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
-      this.#holdsAging ||= seq < stream.nextSeq;
-    }
+  }
+
+  /** Deletes records that are too old, and rows of garbage. No record is deleted before it has
+   * reached the age limit (time-checkpoints.ts). */
+  expire(): void {
+    this.#trimOld();
+    this.#parts.streamTable.collect();
   }
 
   /**
@@ -210,18 +233,18 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     return { streams, more: false };
   }
 
-  /** The names that begin with `prefix`. */
+  /** The names that begin with `prefix`, ascending. Later changes do not affect them. */
   *names(prefix: string): Generator<string> {
-    for (const name of this.#inOrder.keys(prefix)) {
+    for (const name of this.#inOrder.clone().keys(prefix)) {
       if (!name.startsWith(prefix)) return;
       yield name;
     }
   }
 
-  /** The names of the streams that have got records since the last call. */
-  takeGrown(): readonly string[] {
-    const names = [...this.#grown];
-    this.#grown.clear();
+  /** The names of the streams that have got records or were deleted since the last call. */
+  takeChanged(): readonly string[] {
+    const names = [...this.#changed];
+    this.#changed.clear();
     return names;
   }
 
@@ -243,38 +266,56 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   /** Shares the tree, and each stream until it changes. */
   freeze(): FrozenPart {
     this.#epoch += 1;
-    return { rows: rowsOf(this.#timeCheckpoints.freeze(), this.#inOrder.clone()) };
+    const table = this.#parts.streamTable.freeze();
+    const deletions = this.deletions.freeze();
+    const heads: StreamRows[] = [
+      ...(table.lastOwner > 0 ? [table] : []),
+      ...(deletions.count > 0 ? [deletions] : []),
+      ...(this.#agedName === '' ? [] : [{ kind: 'aging', after: this.#agedName } as const]),
+    ];
+    return { rows: rowsOf([heads, this.#timeCheckpoints.freeze()], this.#inOrder.clone()) };
   }
 
   /** Streams come by ascending name, each followed by its other rows. */
   restore(row: StreamRows, base: LogBase): void {
-    if (row.kind === 'reading') return this.#timeCheckpoints.restore(row);
-    if (row.kind === 'stream') {
-      this.restored(base);
-      this.#half = { row, stream: this.#restoreStream(row), hasViews: false };
-      return;
+    switch (row.kind) {
+      case 'streamTable':
+        return this.#parts.streamTable.restore(row);
+      case 'deletions':
+        return this.deletions.restore(row);
+      case 'aging':
+        this.#agedName = row.after;
+        return;
+      case 'reading':
+        return this.#timeCheckpoints.restore(row);
+      case 'stream':
+        this.restored(base);
+        this.#half = { row, stream: this.#restoreStream(row), hasViews: false };
+        return;
+      case 'views':
+        if (this.#half === null) throw new StateRowError('a part of no stream');
+        this.#half.stream.views.restoreViews(row, !this.#half.hasViews);
+        this.#half.hasViews = true;
+        return;
+      default:
+        return unreachable(row);
     }
-    const half = this.#half;
-    if (half === null) throw new StateRowError('a part of no stream');
-    if (row.kind === 'views') {
-      half.stream.views.restoreViews(row, !half.hasViews);
-      half.hasViews = true;
-    } else half.stream.restorePart(row);
   }
 
   restored({ index }: LogBase): void {
     const half = this.#half;
     if (half === null) return;
     if (!half.hasViews) throw new StateRowError('a stream without views');
-    half.stream.restored(half.row, index);
+    half.stream.restore(half.row, index);
     this.#half = null;
   }
 
-  #restoreStream({ name, retention }: StreamRow): Stream {
+  #restoreStream({ name, id, owner, retention }: StreamRow): Stream {
     const last = this.#inOrder.maxKey();
     if (last !== undefined && last >= name) throw new StateRowError('a stream out of order');
-    const stream = this.make(name);
-    if (retention.ageMillisMax !== null) this.#ages(stream, retention.ageMillisMax);
+    this.#parts.streamTable.validateOwner(owner);
+    const stream = this.make(name, id, owner);
+    if (retention.ageMillisMax !== null) this.#ages(name, retention.ageMillisMax);
     return stream;
   }
 
@@ -299,13 +340,13 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     }
     const nextSeqs = new Map<string, number>();
     for (const [name, records] of byStream) {
-      nextSeqs.set(name, this.#grow(meta, this.#toChange(name, this.find(name)), records));
+      nextSeqs.set(name, this.#grow(meta, this.#toChange(name, this.find(name), meta.index), records));
     }
     return appends.map((append) => {
       const firstSeq = nextSeqs.get(append.stream) as number;
       const lastSeq = firstSeq + append.records.length - 1;
       nextSeqs.set(append.stream, lastSeq + 1);
-      this.#finish(append, this.find(append.stream) as Stream, firstSeq);
+      this.#finish(append, this.own(this.find(append.stream) as Stream), firstSeq);
       return { kind: 'appended', firstSeq, lastSeq };
     });
   }
@@ -316,7 +357,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     const found = this.find(append.stream);
     const fault = this.#appendFault(append, found);
     if (fault !== null) return refusedWith(meta, fault);
-    const stream = this.#toChange(append.stream, found);
+    const stream = this.#toChange(append.stream, found, meta.index);
     const firstSeq = this.#grow(meta, stream, append.records);
     this.#finish(append, stream, firstSeq);
     const lastSeq = firstSeq + append.records.length - 1;
@@ -328,7 +369,7 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     const claim = conditions?.claim;
     const holders = claim?.isZnode ? this.#parts.znodes : this.#parts.keys;
     const held = claim === undefined ? null : holders.claimFault(claim);
-    const fault = held ?? recordsFault(append);
+    const fault = held ?? recordsFault(append) ?? validateSameStream(stream, append.stream, conditions?.existedAt);
     if (fault !== null) return fault;
     // The names of existing streams were checked at their creation.
     const message = stream === undefined ? streamNameFault(append.stream) : null;
@@ -339,16 +380,15 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
     return null;
   }
 
-  #toChange(name: string, found: Stream | undefined): Stream {
-    return found === undefined ? this.make(name) : this.own(found);
+  #toChange(name: string, found: Stream | undefined, index: Index): Stream {
+    return found === undefined ? this.make(name, index) : this.own(found);
   }
 
   /** Adds all records of an entry to a stream. @returns the sequence of the first one. */
   #grow({ index, timeMillis }: ApplyMeta, stream: Stream, records: readonly Uint8Array[]): number {
-    this.#grown.add(stream.name);
+    this.#changed.add(stream.name);
     const firstSeq = stream.append(index, timeMillis, records.length, payloadBytes(records));
     assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
-    if (stream.lastTrim?.index === index) this.#parts.groups.trimmed(stream.name, stream.firstSeq);
     return firstSeq;
   }
 
@@ -360,38 +400,98 @@ export class Streams implements StatePart<StreamCommand, StreamRows> {
   ): void {
     const fence = conditions?.fence ?? null;
     if (fence !== null) stream.raiseFence(fence);
-    if (key === undefined && delayMillis === undefined) return;
-    for (let seq = Math.max(first, stream.firstSeq); seq < first + records.length; seq++) {
-      if (key !== undefined) stream.setKey(seq, key);
-      if (delayMillis !== undefined) this.#parts.groups.delay(stream.name, seq, delayMillis);
-    }
+    this.#parts.streamTable.collect(rowsPerAppend);
+    const [firstSeq, lastSeq] = [Math.max(first, stream.firstSeq), first + records.length - 1];
+    if (firstSeq > lastSeq) return;
+    if (key !== undefined) stream.setKey(firstSeq, lastSeq, key);
+    if (delayMillis === undefined) return;
+    const { name, owner } = stream;
+    const delay = { stream: name, group: '', owner, firstSeq, lastSeq, ttlMillis: delayMillis };
+    this.#parts.groups.deadlines.add(delay);
+    stream.noteDelay(lastSeq, delayBytes(delay));
   }
 
-  #doChange(meta: ApplyMeta, { stream: name, change }: ChangeStream): Reply {
+  #doChange(meta: ApplyMeta, { stream: name, change, existedAt }: ChangeStream): Reply {
     const known = this.find(name);
     const fault = known === undefined ? streamNameFault(name) : null;
     if (fault !== null) return refused(meta, 'BAD_REQUEST', fault);
-    const error = changeFault(known, change);
+    const error = validateSameStream(known, name, existedAt) ?? changeFault(known, change);
     if (error !== null) return refusedWith(meta, error);
-    const stream = this.#toChange(name, known);
+    const stream = this.#toChange(name, known, meta.index);
     const { index, term } = meta;
     this.change(stream, change, index);
     return { kind: 'streamChanged', state: stream.state(), index, term };
   }
 
+  #delete(meta: ApplyMeta, { stream: name, existedAt }: DeleteStream): Reply {
+    const stream = this.find(name);
+    const error = validateSameStream(stream, name, existedAt);
+    if (error !== null) return refusedWith(meta, error);
+    if (stream === undefined) return refused(meta, 'NOT_FOUND', 'the stream does not exist');
+    const { index, term } = meta;
+    const { firstSeq, nextSeq } = stream;
+    const trim = stream.trimAt(nextSeq, index);
+    if (trim !== null) {
+      const last = { lastSeq: nextSeq - 1, recordIndex: trim.recordIndex, trimIndex: trim.index };
+      this.deletions.add({ index, stream: name, ...last });
+    }
+    const groups = this.#parts.groups.deleteAll(name);
+    this.beforeChange?.(name);
+    this.#uncount(stream);
+    this.#uncounted = null;
+    this.#byName.delete(name);
+    this.#inOrder.delete(name);
+    this.#aging.delete(name);
+    this.#changed.add(name);
+    this.#parts.streamTable.discardOwner(stream.owner);
+    return { kind: 'streamDeleted', records: nextSeq - firstSeq, groups, index, term };
+  }
+
+  /** Applies the age limits of the next streams. */
+  #trimOld(): void {
+    if (this.#agedName === '') {
+      this.#shortestAgeMillis = Number.POSITIVE_INFINITY;
+      this.#holdsAging = false;
+    }
+    for (let aged = 0; aged < agedAtOnceMax; aged++) {
+      this.#agedName = this.#aging.nextHigherKey(this.#agedName) ?? '';
+      const stream = this.find(this.#agedName);
+      if (stream === undefined) return;
+      const ageMillisMax = stream.retention.ageMillisMax as number;
+      const seq = stream.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
+      this.trim(stream.name, seq, this.#timeCheckpoints.lastIndex);
+      this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
+      this.#holdsAging ||= seq < stream.nextSeq;
+    }
+  }
+
+  /** Takes a stream out of the sums, before it changes. Appends to one stream need no counting. */
+  #uncount(stream: Stream): void {
+    if (stream === this.#uncounted) return;
+    this.#heapBytes -= stream.heapBytes;
+    this.#rowBytes -= stream.rowBytes;
+    this.#setUncounted(stream);
+  }
+
+  #setUncounted(stream: Stream): void {
+    this.#heapBytes += this.#uncounted?.heapBytes ?? 0;
+    this.#rowBytes += this.#uncounted?.rowBytes ?? 0;
+    this.#uncounted = stream;
+  }
+
   /** Registers the age limit of a stream. */
-  #ages(stream: Stream, ageMillisMax: number): void {
-    this.#aging.add(stream);
+  #ages(name: string, ageMillisMax: number): void {
+    this.#aging.set(name, undefined);
     this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
     this.#holdsAging = true;
   }
 }
 
 function* rowsOf(
-  timeCheckpoints: Iterable<StreamRows>,
+  heads: readonly Iterable<StreamRows>[],
   streams: StreamTree,
 ): Generator<StreamRows> {
-  yield* timeCheckpoints;
+  for (const rows of heads) yield* rows;
   for (const stream of streams.values()) yield* stream.rows();
 }
 

@@ -84,7 +84,10 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
     consistency: Consistency,
     answer: (outcome: Outcome<RecordsRead>) => void,
   ): void {
-    this.#behindBarrier(consistency, answer, ({ records }) => records.read(stream, range, answer));
+    const serving = this.#deps.serving();
+    // A server that is behind may still have an earlier stream of that name, or none.
+    const isBehind = serving.ok && (range.existedAt ?? 0) > serving.value.machine.appliedIndex;
+    this.#behindBarrier(isBehind ? 'linearizable' : consistency, answer, ({ records }) => records.read(stream, range, answer));
   }
 
   splitAt(stream: string, index: Index, answer: (outcome: Outcome<StreamSplit>) => void): void {

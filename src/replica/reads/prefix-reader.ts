@@ -3,7 +3,8 @@
  * come by the name of their stream. The reader merges the streams: it keeps the next record of each
  * one that has unread records. So a position is one record, however many streams there are.
  *
- * Invariant: no record after the position is skipped. If one was trimmed, the read fails.
+ * Invariant: no record after the position is skipped. If one was trimmed, or deleted with its
+ * stream, the read fails.
  */
 
 import sortedBTree from 'sorted-btree';
@@ -11,12 +12,14 @@ import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPlace } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
+import { type Deletion, deletionsMax } from '../../machine/streams/deleted-streams.js';
 import type { NamedRecord, PrefixPosition } from '../../wire/client/client-messages.js';
 import type { Outcome, PrefixRead } from '../api.js';
 import type { RecordReader, StreamPlace } from './record-reader.js';
 
-/** How many streams a reader looks at in one turn of the event loop: a few milliseconds. */
-const streamsPerTurn = 2000;
+/** How many streams, and how many deletions, a reader looks at in one turn of the event loop. Each
+ * may need some rows of the store. */
+const streamsPerTurn = 250;
 
 /** What a prefix is read from. */
 export interface PrefixSource {
@@ -38,8 +41,16 @@ export class PrefixReader {
   /** The next record of each stream that has one, and the names of these streams. */
   readonly #heads = new sortedBTree.default<StreamPlace, undefined>(undefined, inLogOrder);
   readonly #withHead = new Set<string>();
-  /** Streams that may have unread records, but no head; null: all may. */
-  #unseen: Set<string> | null = null;
+  /** Streams that may have unread records, but no head. */
+  readonly #unseen = new Set<string>();
+  /** The same for the streams that existed at the first read; null: there was none yet. */
+  #unlisted: Iterator<string> | null = null;
+  /** No deletion up to this entry has removed an unread record. */
+  #checkedIndex = 0;
+  /** The entry up to which `changed` has reported all streams. */
+  #notifiedIndex = 0;
+  /** Whether streams were deleted since `beganAt`. */
+  #hasSeenDeletions = false;
   /** The last record that was taken from the heads, and those taken but not read yet. */
   #last: Omit<PrefixPosition, 'beganAt'>;
   #taken: readonly StreamPlace[] = [];
@@ -52,19 +63,27 @@ export class PrefixReader {
     this.#deps = deps;
   }
 
-  /** These streams have grown. */
-  grown(streams: readonly string[]): void {
+  /** These streams have grown, or were deleted. */
+  changed(streams: readonly string[]): void {
     for (const stream of streams) {
-      if (stream.startsWith(this.#prefix) && !this.#withHead.has(stream)) this.#unseen?.add(stream);
+      if (stream.startsWith(this.#prefix) && !this.#withHead.has(stream)) this.#unseen.add(stream);
     }
-    if (this.#unseen?.size !== 0) this.#deps.changed();
+  }
+
+  /** All changes up to this entry have been reported. Wakes the owner if they matter. */
+  notifiedUpTo(index: number): void {
+    this.#notifiedIndex = index;
+    const serving = this.#deps.serving();
+    const deletions = serving.ok ? serving.value.machine.deletedStreams : null;
+    const hasDeletions = deletions !== null && deletions.lastIndex > this.#checkedIndex;
+    if (this.#unlisted === null || this.#unseen.size > 0 || hasDeletions) this.#deps.changed();
   }
 
   /** The machine was replaced. */
   renewed(): void {
     this.#heads.clear();
     this.#withHead.clear();
-    this.#unseen = null;
+    this.#unlisted = null;
   }
 
   /** Reads the next records. Only one read may be in progress. */
@@ -73,45 +92,93 @@ export class PrefixReader {
     if (!serving.ok) return answer(serving);
     const { machine, records } = serving.value;
     this.#beganAt ??= machine.appliedIndex;
-    const beganAt = this.#beganAt;
-    this.#unseen ??= new Set(machine.streamNames(this.#prefix));
-    const gap = this.#findHeads(machine, this.#unseen, beganAt);
-    if (gap === null && this.#unseen.size > 0) {
-      return this.#deps.clock.afterTurn(() => this.read(limit, answer));
-    }
-    const error = gap ?? (this.#taken.length === 0 ? this.#take(machine, limit) : null);
+    const isChecked = this.#checkDeletions(machine, this.#beganAt);
+    const isReady = isChecked === true ? this.#findHeads(machine, this.#beganAt) : isChecked;
+    if (isReady === false) return this.#deps.clock.afterTurn(() => this.read(limit, answer));
+    if (isReady !== true) return answer({ ok: false, error: isReady });
+    const error = this.#taken.length === 0 ? this.#take(machine, limit) : null;
     if (error !== null) return answer({ ok: false, error });
     const places = this.#taken.slice(0, limit);
+    const beganAt = this.#advanceBeginning(this.#beganAt);
     records.readPlaces(places, (outcome) => {
-      if (!outcome.ok) return answer(outcome);
+      if (!outcome.ok) {
+        const { code, message } = outcome.error;
+        // Other streams of the prefix still exist.
+        return answer(code === 'NOT_FOUND' ? { ok: false, error: { code: 'TRIMMED', message } } : outcome);
+      }
       const read = outcome.value.map((record, at): NamedRecord => {
         return { ...record, stream: (places[at] as StreamPlace).stream };
       });
       this.#taken = this.#taken.slice(read.length);
-      const more = this.#taken.length + this.#heads.size > 0;
+      const more = this.#taken.length + this.#heads.size > 0 || (read.length > 0 && this.#hasSeenDeletions);
       answer({ ok: true, value: { records: read, beganAt, more } });
     });
   }
 
-  /** Finds the first record after `#last` in some of the unseen streams. */
-  #findHeads(machine: Machine, unseen: Set<string>, beganAt: number): ErrorInfo | null {
+  /** A reader that has delivered all records cannot have missed any. Its position says so, and then
+   * does not depend on deletions that the machine will forget. */
+  #advanceBeginning(beganAt: number): number {
+    if (this.#taken.length > 0 || !this.#hasSeenDeletions) return beganAt;
+    this.#hasSeenDeletions = false;
+    this.#beganAt = Math.max(beganAt, this.#notifiedIndex);
+    return this.#beganAt;
+  }
+
+  /** Looks at the next deletions. @returns whether all are checked, or the error. */
+  #checkDeletions({ deletedStreams }: Machine, beganAt: number): boolean | ErrorInfo {
+    this.#checkedIndex = Math.max(this.#checkedIndex, beganAt);
+    const { forgotten } = deletedStreams;
+    if (forgotten.index > this.#checkedIndex && forgotten.recordIndex >= this.#last.index) {
+      const message = `more than ${deletionsMax} streams were deleted since this position, perhaps with unread records: follow without a position`;
+      return { code: 'TRIMMED', message };
+    }
+    const deletions = deletedStreams.after(this.#checkedIndex, streamsPerTurn);
+    for (const deletion of deletions) {
+      if (deletion.trimIndex > beganAt && this.#hasUnread(deletion)) return trimmed(deletion.stream);
+      this.#checkedIndex = deletion.index;
+      this.#hasSeenDeletions = true;
+    }
+    return deletions.length < streamsPerTurn;
+  }
+
+  /** Whether the last record of a deleted stream has the prefix, and comes after the position. */
+  #hasUnread({ stream, lastSeq, recordIndex }: Deletion): boolean {
     const last = this.#last;
-    let left = streamsPerTurn;
-    for (const stream of unseen) {
-      if (left-- === 0) break;
-      unseen.delete(stream);
+    if (!stream.startsWith(this.#prefix)) return false;
+    if (recordIndex !== last.index) return recordIndex > last.index;
+    return stream === last.stream ? lastSeq > last.seq : stream > last.stream;
+  }
+
+  /** Finds the first record after `#last` in some of the streams without a head.
+   * @returns whether all are done, or the error. */
+  #findHeads(machine: Machine, beganAt: number): boolean | ErrorInfo {
+    const last = this.#last;
+    for (let left = streamsPerTurn; left > 0; left--) {
+      const stream = this.#nextUnseen(machine);
+      if (stream === undefined) return true;
+      const { id = 0, firstSeq = 1 } = machine.stream(stream) ?? {};
       const index = stream < last.stream ? last.index + 1 : last.index;
-      const isLast = stream === last.stream;
+      // The position may be in an earlier stream of this name.
+      const isLast = stream === last.stream && id <= last.index;
       const trim = machine.lastTrim(stream);
       if (!isLast && trim !== null && trim.index > beganAt && trim.recordIndex >= index) {
         return trimmed(stream);
       }
       const seq = isLast ? last.seq + 1 : machine.firstSeqAfter(stream, index - 1);
-      const [place] = machine.locate(stream, seq, 1);
-      if (seq < (machine.stream(stream)?.firstSeq ?? 1)) return trimmed(stream);
-      this.#setHead(stream, place);
+      if (seq < firstSeq) return trimmed(stream);
+      this.#setHead(stream, machine.locate(stream, seq, 1)[0]);
     }
-    return null;
+    return false;
+  }
+
+  #nextUnseen(machine: Machine): string | undefined {
+    if (this.#unlisted === null) {
+      this.#unlisted = machine.streamNames(this.#prefix);
+      this.#notifiedIndex = machine.appliedIndex;
+    }
+    const [stream = this.#unlisted.next().value] = this.#unseen;
+    this.#unseen.delete(stream);
+    return stream;
   }
 
   /** Takes the next records from the heads. */
@@ -119,7 +186,8 @@ export class PrefixReader {
     const taken: StreamPlace[] = [];
     for (let head = this.#heads.minKey(); head && taken.length < limit; ) {
       const { stream, seq } = head;
-      if (seq < (machine.stream(stream)?.firstSeq ?? 1)) {
+      const now = machine.stream(stream);
+      if (now === null || now.id > head.index || seq < now.firstSeq) {
         if (taken.length === 0) return trimmed(stream);
         break;
       }
@@ -154,6 +222,6 @@ function inLogOrder(a: StreamPlace, b: StreamPlace): number {
 }
 
 function trimmed(stream: string): ErrorInfo {
-  const message = `records of the stream "${stream}" were trimmed before this follow had read them`;
+  const message = `records of the stream "${stream}" were deleted before this follow had read them`;
   return { code: 'TRIMMED', message };
 }

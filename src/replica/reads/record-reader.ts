@@ -10,6 +10,7 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPlace } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
+import { validateSameStream } from '../../machine/streams/stream-validation.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Entry } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
@@ -70,8 +71,11 @@ export class RecordReader {
   }
 
   /** Reads records of a range, as many as exist and fit in one answer. A stream that does not exist
-   * has none. TRIMMED when the range begins at a trimmed record. */
+   * has none. TRIMMED when the range begins at a trimmed record. NOT_FOUND when the stream is not the
+   * one that the range means, or is deleted before the read has found its records. */
   read(stream: string, range: ReadRange, answer: (outcome: Outcome<RecordsRead>) => void): void {
+    const error = validateSameStream(this.#source.machine.stream(stream), stream, range.existedAt);
+    if (error !== null) return answer({ ok: false, error });
     findStart(this.#source, stream, range, (outcome) => {
       if (outcome.ok) this.#readFrom(stream, outcome.value, range, answer);
       else answer(outcome);
@@ -93,6 +97,7 @@ export class RecordReader {
   ): void {
     const { machine } = this.#source;
     const { key, backwards, limit } = range;
+    const streamId = machine.stream(stream)?.id ?? 0;
     const [fromSeq, endSeq] = backwards ? [firstSeq, start + 1] : [start, nextSeq];
     let wanted = Math.max(0, Math.min(limit, endSeq - fromSeq));
     const count = Math.min(wanted, recordsMax);
@@ -107,7 +112,7 @@ export class RecordReader {
       if (!outcome.ok) return answer(outcome);
       const records = outcome.value;
       const complete = records.length === wanted;
-      answer({ ok: true, value: { records, nextSeq, firstSeq, complete } });
+      answer({ ok: true, value: { records, streamId, nextSeq, firstSeq, complete } });
     };
     const places = backwards ? found.toReversed() : found;
     this.#begin({ streamAt: () => stream, places, answer: done }, range);
@@ -257,6 +262,8 @@ class TimeSearch {
   readonly #timeMillis: number;
   readonly #backwards: boolean;
   readonly #found: Found;
+  /** The stream's id; undefined: it did not exist, so the search ends at once. */
+  #id: number | undefined;
   /** The stream's `nextSeq` when the search began. */
   #nextSeq = 1;
   /** The end of the present interval. */
@@ -281,11 +288,14 @@ class TimeSearch {
   }
 
   begin(): void {
+    this.#id = this.#source.machine.stream(this.#stream)?.id;
     this.#nextSeq = endsOf(this.#source, this.#stream).nextSeq;
     this.#search();
   }
 
   #search(): void {
+    const error = validateSameStream(this.#source.machine.stream(this.#stream), this.#stream, this.#id);
+    if (error !== null) return this.#found({ ok: false, error });
     for (;;) {
       const { firstSeq } = endsOf(this.#source, this.#stream);
       // Skip records that were trimmed during the search.
@@ -348,13 +358,16 @@ function endsOf(
   return machine.stream(stream) ?? { firstSeq: 1, nextSeq: 1 };
 }
 
-/** Why a record's entry could not be read: TRIMMED if the record is gone, else DAMAGED. */
+/** Why a record's entry could not be read: NOT_FOUND if its stream is gone, TRIMMED if the
+ * record is, else DAMAGED. */
 function missingError(
   source: RecordSource,
   stream: string,
   { seq, index }: RecordPlace,
   error: DiskError | null,
 ): ErrorInfo {
+  const deleted = validateSameStream(source.machine.stream(stream), stream, index);
+  if (deleted !== null) return deleted;
   const { firstSeq } = endsOf(source, stream);
   if (seq < firstSeq) return trimmed(stream, seq, firstSeq);
   return { code: 'DAMAGED', message: error?.message ?? `log entry ${index} is not on disk` };

@@ -1,7 +1,7 @@
 /**
  * Notifies the readers of streams after each slice of applied entries: follows of one stream,
- * follows of a prefix, and consumers that wait for a record. Only streams that have grown cost
- * time.
+ * follows of a prefix, and consumers that wait for a record. Only streams that have grown or were
+ * deleted cost time.
  *
  * Invariant: while a group has records for its consumers, some waiting consumer is woken.
  */
@@ -78,23 +78,24 @@ export class StreamChanges
 
   /** A slice of entries was applied. */
   applied(): void {
-    this.#grown(this.#machine?.takeGrown() ?? []);
+    this.#changed(this.#machine?.takeChangedStreams() ?? []);
+    for (const reader of this.#prefixes) reader.notifiedUpTo(this.#machine?.appliedIndex ?? 0);
     for (const [id, waiters] of this.#groups) this.#wake(id, waiters);
   }
 
-  /** Replaces the machine, after a snapshot was installed: any stream may have grown. */
+  /** Replaces the machine, after a snapshot was installed: any stream may have changed. */
   renewed(machine: Machine): void {
     this.#machine = machine;
     if (this.#listeners.size + this.#prefixes.size + this.#groups.size === 0) return;
     for (const reader of this.#prefixes) reader.renewed();
     this.#deps.clock.afterTurn(() => {
-      this.#grown([...this.#listeners.keys()]);
+      this.#changed([...this.#listeners.keys()]);
       this.applied();
     });
   }
 
-  #grown(streams: readonly string[]): void {
-    for (const reader of this.#prefixes) reader.grown(streams);
+  #changed(streams: readonly string[]): void {
+    for (const reader of this.#prefixes) reader.changed(streams);
     if (this.#listeners.size === 0) return;
     for (const stream of streams) {
       for (const changed of [...(this.#listeners.get(stream) ?? [])]) changed();

@@ -136,6 +136,7 @@ const readRange = record<ReadRange>({
   limit: u64,
   bytesMax: u64,
   key: recordKey,
+  existedAt: maybe(u64),
 });
 const position = record<PrefixPosition>({ index: u64, stream, seq: u64, beganAt: optional(u64) });
 
@@ -180,6 +181,7 @@ const request = union<ClientRequest, 'type'>(
         credit: u64,
         origin: maybe(origin),
         key: recordKey,
+        existedAt: maybe(u64),
       }),
     },
     followPrefix: { code: 30, body: record({ ...id, prefix: stream, position, credit: u64 }) },
@@ -228,8 +230,8 @@ const request = union<ClientRequest, 'type'>(
 
 type Records = Extract<ClientReply, { readonly type: 'records' }>;
 
-/** Bytes of next and first sequence, flag and count, before the records. */
-const tableHeadBytes = 21;
+/** Bytes of the stream's id, next and first sequence, flag and count, before the records. */
+const tableHeadBytes = 29;
 
 /** Bytes of a record's numbers, of the length of its data, and of the flag for its key. */
 const recordHeadBytes = 37;
@@ -267,6 +269,7 @@ const prefixRecord: Format<NamedRecord> = {
 
 const records = record<Omit<Records, 'type'>>({
   ...id,
+  streamId: u64,
   nextSeq: u64,
   firstSeq: u64,
   complete: flag,

@@ -9,7 +9,7 @@ import type { CertificateExpiry } from '../../base/certificate-expiry.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { AuthReport } from '../../machine/commands/auth-commands.js';
-import type { Reply, StreamState } from '../../machine/commands/commands.js';
+import type { Reply, SameStream, StreamState } from '../../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../../machine/commands/group-commands.js';
 import type {
   KeyRange,
@@ -128,7 +128,7 @@ export interface FollowOrigin {
 }
 
 /** Which records to read. */
-export interface ReadRange {
+export interface ReadRange extends SameStream {
   /**
    * Where to begin: at a sequence (0: the first record kept, or with `backwards` the last; one that
    * is trimmed away is TRIMMED), or at the first record appended at or after a time, milliseconds
@@ -360,6 +360,8 @@ export type ClientRequest =
       /** TRIMMED if the stream continued with other records after this origin.
        * @default the reader came to `fromSeq` in this cluster */
       readonly origin?: FollowOrigin;
+      /** See `SameStream`. @default the first stream of this name that the follow sees */
+      readonly existedAt?: number;
       /** Only records with this key. A reply without records reports the position, as `nextSeq`.
        * @default all */
       readonly key?: string;
@@ -450,6 +452,8 @@ export type ClientReply =
       readonly type: 'records';
       readonly id: number;
       readonly records: readonly StreamRecord[];
+      /** The stream's id; 0: it does not exist. */
+      readonly streamId: number;
       /** The stream's next sequence when it was read. */
       readonly nextSeq: number;
       /** The first record kept at that time. */
