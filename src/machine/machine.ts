@@ -75,6 +75,7 @@ import type { DeletedStreams } from './streams/deleted-streams.js';
 import type { KeyQuery } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
 import { StreamTable } from './streams/stream-table.js';
+import { RetainedRecords } from './streams/retained-records.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
 import { firstVersion } from './versions.js';
@@ -330,6 +331,11 @@ export class Machine {
   /** Begins to check which of these ranges of the log, in ascending order, contain kept records. */
   countRecords(ranges: readonly EntryRange[]): RetainedRanges {
     return new RetainedRanges(this.#parts.streams.all(), ranges);
+  }
+
+  /** The kept records as they are now, whatever is applied later. The caller must release them. */
+  retainedRecords(): RetainedRecords {
+    return new RetainedRecords(this.#parts.streams.view(), this.#appliedIndex);
   }
 
   /** Estimates the memory that the state takes, now and after later changes. */

@@ -263,6 +263,16 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     return this.#byName.values();
   }
 
+  /** The streams as they are now, with a view of their rows, which the caller must release. */
+  view(): { values(): Iterable<Stream>; release(): void } {
+    this.#epoch += 1;
+    const [streams, rows] = [this.#inOrder.clone(), this.#parts.streamTable.rows.view()];
+    function* values(): Generator<Stream> {
+      for (const stream of streams.values()) yield stream.copy(stream.epoch, rows);
+    }
+    return { values, release: () => rows.release() };
+  }
+
   /** Shares the tree, and each stream until it changes. */
   freeze(): FrozenPart {
     this.#epoch += 1;

@@ -133,6 +133,18 @@ export class TimeIndex {
     return { fromSeq: marks.get(mark, seqColumn), toSeq };
   }
 
+  /** Estimates the bytes of all records before `seq`, a kept record or `nextSeq`. Within an
+   * interval, all records count as equally long. */
+  bytesBefore(seq: number, nextSeq: number): number {
+    if (seq === nextSeq) return this.#totalBytes;
+    const marks = this.#marks;
+    const next = marks.search((mark) => marks.get(mark, seqColumn) > seq);
+    const [fromSeq, fromBytes] = [marks.get(next - 1, seqColumn), marks.get(next - 1, bytesColumn)];
+    const toSeq = next === marks.end ? nextSeq : marks.get(next, seqColumn);
+    const toBytes = next === marks.end ? this.#totalBytes : marks.get(next, bytesColumn);
+    return fromBytes + Math.floor(((toBytes - fromBytes) * (seq - fromSeq)) / (toSeq - fromSeq));
+  }
+
   /** Its state on the heap. Later changes do not affect it. */
   freeze(): TimeIndexState {
     return {

@@ -40,8 +40,6 @@ const lengthShare = 4;
 const reliefShare = 4;
 const reliefBytesMin = 1024 * 1024;
 
-/** How many streams are weighed in one turn of the event loop. */
-const streamsAtOnce = 500;
 
 /** While commands come, a pause is this many times as long as a chunk took, processor and disk. On
  * three servers with two cores in all, the 99th percentile of appends tripled without pauses, rose
@@ -196,8 +194,7 @@ export class Snapshotter {
     const { index, fileBytes } = store.newest;
     const largest = Math.max(fileBytes, this.#olderBytes);
     if (largest < reliefBytesMin || machine.appliedIndex <= index) return false;
-    const isSmall = (): boolean => this.#weight.now.total * reliefShare <= largest;
-    return isSmall() && this.#weight.look(streamsAtOnce) && isSmall();
+    return this.#weight.now.total * reliefShare <= largest;
   }
 
   #isDue(): boolean {
