@@ -148,6 +148,46 @@ test('a follow of a prefix fails if records that it has not read are trimmed', a
   assert.equal([found.items.length, found.code, late.code], [1, 'TRIMMED', 'TRIMMED']);
 });
 
+test('a follow ends with its stream, also if it was away while a new one took the name', async () => {
+  const { clock, cluster, client } = started();
+  await clock.until(client.append('old'));
+  const { streamId } = await clock.until(client.read());
+  const near = collected(client.follow());
+  const away = collected(cluster.client({ targets: ['b:1'] }).follow());
+  await clock.pass(10);
+  cluster.cut('b:1');
+  const [deleted] = await clock.until(Promise.all([client.deleteStream('log'), client.appendBatch(['a', 'b'])]));
+  await clock.pass(1000);
+  assert.equal(deleted, { records: 1, groups: 0 });
+  for (const { items, code } of [near, away]) assert.equal([items.map(text), code], [['old'], 'NOT_FOUND']);
+  assert.is((await clock.until(errorOf(client.read({ from: 2, streamId })))).code, 'NOT_FOUND');
+});
+
+test('a follow of a prefix goes on after a deletion, unless it has missed records', async () => {
+  const { clock, client } = started();
+  const stream = 'p/a';
+  const found = collected(client.follow({ prefix: 'p/' }));
+  await clock.until(client.appendBatch(['1', '2'], { stream }));
+  await clock.pass(10);
+  await clock.until(client.deleteStream(stream));
+  await clock.until(client.append('new', { stream }));
+  const [missed, resumed] = found.items.map(({ position: after }) => collected(client.follow({ prefix: 'p/', after })));
+  await clock.pass(10);
+  assert.equal([found.items.map(text), found.code], [['1', '2', 'new'], '']);
+  assert.equal([missed?.code, resumed?.code, resumed?.items.map(text)], ['TRIMMED', '', ['new']]);
+});
+
+test('a writer that was locked out of a deleted stream cannot write to a new one', async () => {
+  const { clock, cluster, client } = started();
+  const old = cluster.client();
+  await clock.until(old.append('a', { fence: 5 }));
+  await clock.until(client.append('b', { fence: 7 }));
+  await clock.until(client.deleteStream('log'));
+  await clock.until(client.append('c', { fence: 1 }));
+  assert.is((await clock.until(errorOf(old.append('d', { fence: 5 })))).code, 'NOT_FOUND');
+  assert.is((await clock.until(old.append('e', { fence: 8 }))).seq, 2);
+});
+
 test('a transaction appends to several streams and writes keys, or does nothing', async () => {
   const { clock, client } = started();
   const transfer = (lastOfKey: number): KeyAction[] => [

@@ -2,6 +2,7 @@
  * Consumer groups through the client: who gets a record, and when it is delivered again.
  */
 
+import { storedSections } from '../machine/stream-rows.js';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConsumeOptions, Job } from '../../src/client/types/group-shapes.js';
@@ -275,14 +276,12 @@ test('a handler whose lease is lost gets its signal, and a stop waits for it', a
 
 test('a trim frees the delays of its records', async () => {
   const { clock, cluster, client, worker, state } = await queue(0);
-  await clock.until(client.appendBatch(['a', 'b', 'c'], { stream, delayMillis: 1e12 }));
+  for (const data of 'abc') await clock.until(client.append(data, { stream, delayMillis: 1e12 }));
   worker(() => {});
   await clock.pass(1000);
   await clock.until(client.trim(3, { stream }));
   await clock.pass(1000);
-  const { rows, done } = cluster.machine.freeze();
-  const delays = [...{ [Symbol.iterator]: () => rows }].filter(({ kind }) => kind === 'delay');
-  done();
+  const delays = storedSections(cluster.machine).replaceAll(/[^D]/g, '');
   assert.equal([delays.length, (await state())?.delayed, (await state())?.trimmed], [1, 1, 2]);
 });
 

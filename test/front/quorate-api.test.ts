@@ -133,6 +133,7 @@ test('a group delivers each record to one consumer, until it is acknowledged', a
   const counts = { waiting: 0, held: 1, delayed: 1, trimmed: 0 };
   assert.equal(groups, [{ name: 'workers', first_open_seq: 1, ...counts }]);
   await client.call('DeleteGroup', group);
+  await client.call('DeleteStream', { stream: group.stream });
   assert.equal(await client.call('ListGroups', group), { groups: [] });
 });
 

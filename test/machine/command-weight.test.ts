@@ -34,7 +34,7 @@ const rows: readonly [string, Command, CommandWeight][] = [
   ['a stream made by it', change('nowhere', { kind: 'setRetention', ...limits }), 'adds'],
   ['a seal', change('here', { kind: 'seal', view: null }), 'keeps'],
   ['a stream made by that', change('nowhere', { kind: 'seal', view: null }), 'adds'],
-  ['a view', change('here', { kind: 'openView', after: 1 }), 'keeps'],
+  ['a view', change('here', { kind: 'openView', after: 1 }), 'adds'],
   ['a put', { ...put, tag }, 'adds'],
   ['a deletion', { ...deletion, tag }, 'frees'],
   ['a compaction', { op: 'compactKeys', tag, revision: 3 }, 'frees'],

@@ -103,8 +103,8 @@ class Stage {
   #newLeases(): Leases {
     return new Leases({
       store: this,
-      streams: { expire: () => {} },
-      groups: { release: () => {} },
+      streams: { addTimeCheckpoint: () => {} },
+      groups: { heldCount: () => 0, release: () => {} },
       znodes: { release: () => {}, ephemeralLoadOf: () => 0 },
       timed: [],
     });

@@ -10,9 +10,10 @@ import { batchRecordsMax } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
 import type { RecordPlace } from '../../src/machine/commands/commands.js';
 import { OffsetIndex } from '../../src/machine/streams/offset-index.js';
+import { emptyRows } from './stream-rows.js';
 
 test('an empty stream has no records and awaits the first', () => {
-  const runs = new OffsetIndex();
+  const runs = new OffsetIndex(emptyRows());
   assert.is(runs.nextSeq, 1);
   assert.equal(runs.locate(1, 10), []);
 });
@@ -43,7 +44,7 @@ test('a trimmed run index finds what is left of the list', () => {
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
-      const runs = new OffsetIndex();
+      const runs = new OffsetIndex(emptyRows());
       const naive: RecordPlace[] = [];
       let index = 0;
       let firstSeq = 1;
@@ -71,16 +72,16 @@ test('a trimmed run index finds what is left of the list', () => {
 });
 
 test('a trim gives chunks back, and never goes back itself', () => {
-  const runs = new OffsetIndex();
+  const runs = new OffsetIndex(emptyRows());
   for (let i = 1; i <= 100_000; i++) runs.append(i * 2, 1);
   runs.trim(90_000);
-  assert.ok(runs.bytes <= 10 * (10_000 + 2048), `${runs.bytes}`);
+  assert.ok(runs.rowBytes <= 6 * 10_001, `${runs.rowBytes}`);
   runs.trim(5);
   assert.is(runs.firstSeq, 90_000);
   assert.equal(runs.locate(1, 1), [{ seq: 90_000, index: 180_000, offset: 0 }]);
   assert.throws(() => runs.trim(100_002), isAssertion);
   runs.trim(100_001);
-  assert.is(runs.bytes, 0);
+  assert.is(runs.rowBytes + runs.heapBytes, 0);
   assert.is(runs.append(200_001, 1), 100_001, 'next to the last entry, but of no run');
   assert.equal(runs.locate(0, 9), [{ seq: 100_001, index: 200_001, offset: 0 }]);
 });
@@ -99,8 +100,8 @@ test('many chunks of runs are searched like one', () => {
   assert.equal(runs.locate(1, naive.length + 9), naive);
 });
 
-test('offsets over 32 bits start another chunk', () => {
-  const runs = new OffsetIndex();
+test('offsets over 32 bits are kept', () => {
+  const runs = new OffsetIndex(emptyRows());
   const places: RecordPlace[] = [];
   for (let i = 0; i < 20; i++) {
     const index = 5 + i * 2 ** 31;
@@ -110,23 +111,23 @@ test('offsets over 32 bits start another chunk', () => {
 });
 
 test('a stream written steadily is one run however long it gets', () => {
-  const runs = new OffsetIndex();
+  const runs = new OffsetIndex(emptyRows());
   for (let index = 1; index <= 100_000; index++) runs.append(index, 2);
-  assert.is(runs.bytes, 80);
+  assert.is(runs.rowBytes + runs.heapBytes, 24);
   assert.equal(runs.locate(199_999, 5), [
     { seq: 199_999, index: 100_000, offset: 0 },
     { seq: 200_000, index: 100_000, offset: 1 },
   ]);
 });
 
-test('at worst a record costs ten bytes, and one chunk of spare space', () => {
-  const runs = new OffsetIndex();
+test('at worst a record costs six bytes in the store, and nothing on the heap', () => {
+  const runs = new OffsetIndex(emptyRows());
   for (let i = 1; i <= 100_000; i++) runs.append(i * 2, 1);
-  assert.ok(runs.bytes <= 10 * (100_000 + 1024), `${runs.bytes}`);
+  assert.ok(runs.rowBytes <= 6 * 100_000 && runs.heapBytes < 2000, `${runs.rowBytes}`);
 });
 
 test('a stream that does not grow by rising indexes is a fault of ours', () => {
-  const runs = new OffsetIndex();
+  const runs = new OffsetIndex(emptyRows());
   runs.append(5, 1);
   for (const index of [5, 4]) assert.throws(() => runs.append(index, 1), isAssertion);
   for (const records of [0, batchRecordsMax + 1]) {
@@ -135,7 +136,7 @@ test('a stream that does not grow by rising indexes is a fault of ours', () => {
 });
 
 function both(steps: readonly { gap: number; records: number }[]) {
-  const runs = new OffsetIndex();
+  const runs = new OffsetIndex(emptyRows());
   const naive: RecordPlace[] = [];
   let index = 0;
   for (const { gap, records } of steps) {

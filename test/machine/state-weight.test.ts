@@ -6,7 +6,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { keyRows } from '../../src/machine/keys/key-rows.js';
 import { MachineParts } from '../../src/machine/machine.js';
-import { StateWeight } from '../../src/machine/state-weight.js';
 import { Bench, text } from './fixtures.js';
 
 test('keys weigh as long as they stand, and values not in the heap', () => {
@@ -39,22 +38,15 @@ test('a restored store weighs as much as the one that was frozen', () => {
   assert.equal(again.liveBytes, keys.liveBytes);
 });
 
-test('streams are weighed some at a time, and again in the next round', () => {
-  const { streams } = new MachineParts();
-  const weight = new StateWeight([streams], streams);
-  for (let i = 0; i < 10; i++) streams.make(`s${i}`);
-  const stream = streams.find('s3');
-  for (let i = 1; i < 10_000; i++) stream?.append(2 * i, 1, 1, 10);
-  const bare = weight.now.total;
-  assert.is(weight.look(5), false);
-  assert.is(weight.now.total, bare, 'a round tells at its end');
-  assert.is(weight.look(6), true);
+test('streams are weighed at once, and their indexes not in the heap', () => {
+  const bench = new Bench();
+  const weight = bench.machine.weigh();
+  for (let i = 0; i < 20_000; i++) bench.append(`s${i % 2}`, 1);
   const { total, heap } = weight.now;
-  assert.ok(total - bare > 100_000, `${total - bare}`);
-  assert.is(heap, bare, 'typed arrays lie outside');
-  stream?.trim(10_000, 10_000);
-  assert.is(weight.look(100), true);
-  assert.is(weight.now.total, bare);
+  assert.ok(total > 100_000 && heap < 10_000, `${total} ${heap}`);
+  const change = { kind: 'trim', beforeSeq: 20_000 } as const;
+  for (const stream of ['s0', 's1']) bench.apply({ op: 'changeStream', tag: null, stream, change });
+  assert.ok(weight.now.total < 4000, `${weight.now.total}`);
 });
 
 test.run();

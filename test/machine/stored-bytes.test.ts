@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { openAtLimitMax } from '../../src/machine/groups/groups.js';
 import { Rng } from '../../src/base/rng.js';
 import { type AuthChange, spaces } from '../../src/machine/commands/auth-commands.js';
 import type { Order } from '../../src/machine/commands/built-commands.js';
@@ -38,7 +39,9 @@ function restored(machine: Machine): Machine {
 }
 
 test('all that a user may write counts, and at the limit the user can only delete', () => {
-  const bench = withUsers(['root', 'ann'], 20);
+  // A stream with four records has this fixed cost besides its name and its data.
+  const streamCost = 1688;
+  const bench = withUsers(['root', 'ann'], streamCost + 20);
   const grant = (access: 'read' | 'write', from: string, to: string, more = {}) => {
     const permission = { access, key: text(from), end: text(to), ...more };
     bench.apply(changing({ kind: 'grantPermission', role: 'ann', permission }));
@@ -51,7 +54,7 @@ test('all that a user may write counts, and at the limit the user can only delet
   for (const key of ['b', 'd', 'x']) bench.put(key, '1234');
   bench.append('s', 4);
   bench.append('b', 4);
-  assert.is(bench.machine.auth.storedBytesOf('ann'), 10);
+  assert.is(bench.machine.auth.storedBytesOf('ann'), streamCost + 10);
   const caller = { name: 'ann', passwordIndex: 0 };
   const { index: session } = bench.apply({ op: 'registerCaller', caller });
   let sequence = 0;
@@ -76,8 +79,8 @@ test('all that a user may write counts, and at the limit the user can only delet
   assert.equal(orders.map(isRefused), [false, true, true, true, false, false]);
   bench.apply(changing({ kind: 'setLimits', user: 'ann', limits: { watches: 3 } }));
   const { auth } = restored(bench.machine);
-  assert.equal(auth.state.limits.get('ann'), { requestsPerSecond: 0, storedBytes: 20, watches: 3 });
-  assert.is(auth.storedBytesOf('ann'), 16);
+  assert.equal(auth.state.limits.get('ann'), { requestsPerSecond: 0, storedBytes: streamCost + 20, watches: 3 });
+  assert.is(auth.storedBytesOf('ann'), streamCost + 16 + 40, 'a record and a run more');
   bench.apply(changing({ kind: 'deleteUser', user: 'ann' }));
   assert.is(bench.machine.auth.state.limits.get('ann'), undefined);
 });
@@ -111,6 +114,29 @@ test('the count is always that of a new measurement', () => {
     }
   }
   assert.ok(seen.size > 30, `only ${seen.size} different counts`);
+});
+
+test('groups count, and at the limit a user can empty a queue, but not enlarge it', () => {
+  const bench = withUsers(['root'], 1);
+  bench.apply(changing({ kind: 'enable', tokenKey: text('key') }));
+  bench.apply({ op: 'grantLease', tag: null, lease: 1, ttlMillis: 1000 });
+  bench.append('s', 500);
+  const before = bench.machine.auth.storedBytesOf('root') as number;
+  const { index: session } = bench.apply({ op: 'registerCaller', caller: { name: 'root', passwordIndex: 0 } });
+  let sequence = 0;
+  const isRejected = (order: Order): boolean => {
+    const tag = { session, sequence: ++sequence, acknowledgedBelow: 1 };
+    return outcome(bench.apply({ ...order, tag } as Command)).includes('STATE_FULL');
+  };
+  const results = { acknowledged: [], returned: [], retries: [], trims: false };
+  const consume = { op: 'consume', stream: 's', group: 'g', lease: 1, createAt: 1, limit: 500, ...results } as const;
+  const seal = { op: 'changeStream', stream: 'new', change: { kind: 'seal', view: null } } as const;
+  const orders = [consume, consume, { ...consume, acknowledged: [1] }, { ...consume, group: 'h' }, seal];
+  assert.equal(orders.map(isRejected), [false, true, false, true, true]);
+  assert.is(bench.machine.groups.state(consume)?.held, openAtLimitMax);
+  assert.ok((bench.machine.auth.storedBytesOf('root') as number) > before + 10_000);
+  assert.is(isRejected({ op: 'deleteStream', stream: 's' }), false);
+  assert.is(bench.machine.auth.storedBytesOf('root'), 0);
 });
 
 test.run();

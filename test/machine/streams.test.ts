@@ -13,8 +13,8 @@ import { StreamBench, word } from './stream-bench.js';
 
 test('streams count by themselves', () => {
   const { streams } = new MachineParts();
-  const a = streams.make('a');
-  const b = streams.make('b');
+  const a = streams.make('a', 1);
+  const b = streams.make('b', 1);
   assert.is(a.append(2, 0, 3, 3), 1);
   assert.is(b.append(3, 0, 1, 1), 1);
   assert.is(a.append(4, 0, 1, 1), 4);
@@ -29,7 +29,7 @@ test('streams count by themselves', () => {
 
 test('one question is answered with a bounded list', () => {
   const { streams } = new MachineParts();
-  const a = streams.make('a');
+  const a = streams.make('a', 1);
   for (let index = 1; index <= 3; index++) a.append(index, 0, 9000, 9000);
   assert.is(streams.locate('a', 1, 2 ** 53 - 1).length, locatedRecordsMax);
   assert.is(streams.locate('a', 2 ** 53 - 1, 2 ** 53 - 1).length, 0);
@@ -54,7 +54,7 @@ const pages: [string, string, number, readonly string[], boolean][] = [
 for (const [prefix, after, limit, names, more] of pages) {
   test(`streams "${prefix}…" behind "${after}", at most ${limit}`, () => {
     const { streams } = new MachineParts();
-    for (const name of [...named].reverse()) streams.make(name);
+    for (const name of [...named].reverse()) streams.make(name, 1);
     const page = streams.list({ prefix, after, limit });
     assert.equal(
       page.streams.map(({ name }) => name),
@@ -214,30 +214,32 @@ test('a stream has ten thousand views at most, and more once the oldest are trim
   assert.is(word(bench.add(1, { view: streamViewsMax + 1 })), 'appended');
 });
 
-test('ten million records take less than 120 MB of index, alone and in turns', () => {
-  const alone = new MachineParts().streams.make('a');
-  const inTurns = new MachineParts().streams.make('b');
-  const records = 10_000_000;
+test('a million records take less than 7 MB of rows and 6 KB of heap, alone and in turns', () => {
+  const alone = new MachineParts().streams.make('a', 1);
+  const inTurns = new MachineParts().streams.make('b', 1);
+  const records = 1_000_000;
   for (let i = 1; i <= records; i++) {
     const timeMillis = Math.floor(i / 75);
     alone.append(i, timeMillis, 1, 256);
     inTurns.append(i * 2, timeMillis, 1, 256);
   }
-  assert.ok(alone.heldBytes < 1_000_000, `${alone.heldBytes}`);
-  assert.ok(inTurns.heldBytes < 120_000_000, `${inTurns.heldBytes}`);
+  assert.ok(alone.rowBytes < 100_000, `${alone.rowBytes}`);
+  assert.ok(inTurns.rowBytes < 7_000_000, `${inTurns.rowBytes}`);
   for (const stream of [alone, inTurns]) {
+    assert.ok(stream.heapBytes < 6000, `${stream.heapBytes}`);
     stream.trim(records - 100, 2 * records);
-    assert.ok(stream.heldBytes < 30_000, `${stream.heldBytes} once trimmed`);
+    assert.ok(stream.rowBytes < 30_000, `${stream.rowBytes} once trimmed`);
     stream.trim(records + 1, 2 * records);
-    assert.is(stream.heldBytes, 0);
+    assert.is(stream.rowBytes, 0);
   }
 });
 
 test('a stream that keeps few records keeps little, however many go through it', () => {
-  const stream = new MachineParts().streams.make('a');
+  const stream = new MachineParts().streams.make('a', 1);
   stream.setRetention({ recordsMax: 10, bytesMax: null, ageMillisMax: null });
+  const empty = stream.heapBytes;
   for (let i = 1; i <= 100_000; i++) stream.append(i * 2, i * 500, 1, 1000);
-  assert.ok(stream.heldBytes < 1500, `${stream.heldBytes}`);
+  assert.ok(stream.heapBytes - empty + stream.rowBytes < 1500, `${stream.heapBytes}`);
 });
 
 const good = ['log', 'a b', 'ä/ö', '😀', '__proto__', 'x'.repeat(255), '😀'.repeat(63)];

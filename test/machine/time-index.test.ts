@@ -10,18 +10,19 @@ import {
   intervalRecords,
   TimeIndex,
 } from '../../src/machine/streams/time-index.js';
+import { emptyRows } from './stream-rows.js';
 
 /** Sequences of the marks, found by asking for what begins after each time or size. */
 function marked(
   steps: readonly (readonly [seq: number, millis: number, bytes: number])[],
 ): TimeIndex {
-  const marks = new TimeIndex();
+  const marks = new TimeIndex(emptyRows());
   for (const [seq, millis, bytes] of steps) marks.append(seq, millis, bytes);
   return marks;
 }
 
 test('without a record there is no mark', () => {
-  const marks = new TimeIndex();
+  const marks = new TimeIndex(emptyRows());
   assert.is(marks.intervalAt(0, 0), null);
   assert.is(marks.firstWithin(0), 0);
   assert.is(marks.bytes, 0);
@@ -151,8 +152,8 @@ test('bytes count from the mark at or before the first record kept', () => {
   assert.is(marks.bytes, 7);
 });
 
-test('offsets over 32 bits start another chunk', () => {
-  const marks = new TimeIndex();
+test('offsets over 32 bits are kept', () => {
+  const marks = new TimeIndex(emptyRows());
   for (let i = 0; i < 20; i++) marks.append(1 + i * 2 ** 31, i * 2 ** 31, 2 ** 31);
   for (let i = 0; i < 20; i++) {
     assert.is(marks.intervalAt(i * 2 ** 31, 0)?.fromSeq, 1 + i * 2 ** 31);
@@ -163,7 +164,7 @@ test('offsets over 32 bits start another chunk', () => {
 });
 
 test('many chunks are searched like one, trimmed or not', () => {
-  const marks = new TimeIndex();
+  const marks = new TimeIndex(emptyRows());
   for (let i = 0; i < 5000; i++) marks.append(1 + i, i * 1000, 1);
   for (let first = 0; first < 5000; first += 701) {
     marks.trim(1 + first);

@@ -29,8 +29,8 @@ class Server {
   readonly clock = new HandClock();
   leases = new Leases({
     store: noKeys,
-    streams: { expire: () => {} },
-    groups: { release: () => {} },
+    streams: { addTimeCheckpoint: () => {} },
+    groups: { heldCount: () => 0, release: () => {} },
     znodes: { release: () => {}, ephemeralLoadOf: () => 0 },
     timed: [],
   });

@@ -84,6 +84,7 @@ export class Source {
   retainedRecords(): WantedRecords {
     const recorded = [...this.recorded].sort((a, b) => a - b);
     return {
+      release: () => {},
       *entries({ first, last }) {
         for (const index of recorded) {
           if (index >= first && index <= last) yield { index, streams: ['s'] };

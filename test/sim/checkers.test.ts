@@ -327,9 +327,9 @@ test('the check knows an old answer from a stale one', () => {
   validate.got('k', old, since(2));
   assert.throws(() => validate.got('k', old, since(3)), /get k gave/);
   assert.throws(() => validate.got('k', null, since(2)), /get k gave/);
-  validate.read('s', 1, { records: [], nextSeq: 1, firstSeq: 1, complete: true }, since(3));
+  validate.read('s', 1, { records: [], streamId: 0, nextSeq: 1, firstSeq: 1, complete: true }, since(3));
   assert.throws(
-    () => validate.read('s', 1, { records: [], nextSeq: 1, firstSeq: 1, complete: true }, since(4)),
+    () => validate.read('s', 1, { records: [], streamId: 0, nextSeq: 1, firstSeq: 1, complete: true }, since(4)),
     /old read of s/,
   );
 });

@@ -23,7 +23,7 @@ import { lockedStream } from './lock-work.js';
 import { type KeyState, type MachineModel, textOf } from './machine-model.js';
 import type { Marks } from './marks.js';
 import { deadPrefix } from './queue-judge.js';
-import type { ModelRecord } from './stream-model.js';
+import type { ModelRecord, StreamModel } from './stream-model.js';
 import { demand } from './violation.js';
 
 /** The requested records: from a sequence number (0: from the first in that direction) or time. */
@@ -270,6 +270,25 @@ export class ClientChecker {
       record.seq === seq && known?.text === textOf(record.data) && known.index === record.index,
       () => `record ${seq} of ${stream} was given as ${record.seq} "${textOf(record.data)}"`,
     );
+  }
+
+  /** Checks a record that was delivered as number `seq` of the stream with this id. */
+  recordOf(name: string, id: Index, record: StreamRecord, seq = record.seq): void {
+    const stream = this.#deleted(name, id) ?? this.#model.streams.get(name);
+    const known = stream?.id === id ? stream.records[seq - 1] : undefined;
+    demand(
+      record.seq === seq && known?.text === textOf(record.data),
+      () => `record ${seq} of ${name} (id ${id}) was given as ${record.seq} "${textOf(record.data)}"`,
+    );
+  }
+
+  /** Checks the report that a stream was deleted. */
+  deleted(name: string, id: Index): void {
+    demand(this.#deleted(name, id) !== undefined, () => `${name} (id ${id}) was called deleted`);
+  }
+
+  #deleted(name: string, id: Index): StreamModel | undefined {
+    return this.#model.deletedStreams.find((one) => one.name === name && one.stream.id === id)?.stream;
   }
 
   /** The final check: all writes were done at most once, in the order of calls, none refused. */

@@ -10,6 +10,7 @@ import type {
   Append,
   ApplyMeta,
   ChangeStream,
+  DeleteStream,
   Command,
   Reply,
   SetPolicy,
@@ -75,6 +76,7 @@ interface Session {
 type OnceCommand =
   | Append
   | ChangeStream
+  | DeleteStream
   | KeyCommand
   | PutEach
   | GrantLease
@@ -114,6 +116,8 @@ export function replyWord(reply: Reply): string {
       return `versionRaised ${reply.version} ${reply.index} ${reply.term}`;
     case 'streamChanged':
       return `streamChanged ${JSON.stringify(inOrder(reply.state))} ${reply.index} ${reply.term}`;
+    case 'streamDeleted':
+      return `streamDeleted ${reply.records} ${reply.index} ${reply.term}`;
     case 'leaseGranted':
       return `leaseGranted ${reply.lease} ${reply.ttlMillis} ${reply.index} ${reply.term}`;
     case 'leaseRevoked':
@@ -157,6 +161,8 @@ export class MachineModel {
   readonly auth = new AuthModel();
   readonly leases = new LeaseModel();
   readonly store = new KeyModel(this.leases.leases);
+  /** The streams that were deleted, with their names. The worlds give them no groups. */
+  readonly deletedStreams: { readonly name: string; readonly stream: StreamModel }[] = [];
   readonly groups = new GroupModel(this.leases.leases, this.streams);
   readonly znodes = new ZnodeModel(this.leases, this.auth);
   /** For each entry that repeated an idempotency key, the entry whose reply it got. */
@@ -330,6 +336,7 @@ export class MachineModel {
       return `znodesWritten ${this.znodes.zxid} ${index} ${term}`;
     }
     if (command.op === 'writeOnce') return this.#writeOnce(index, term, command);
+    if (command.op === 'deleteStream') return this.#deleteStream(index, term, command);
     if (command.op === 'changeStream') return this.#changeStream(index, term, command);
     if (command.op === 'compactKeys') {
       const done = this.store.compact(command.revision);
@@ -385,9 +392,10 @@ export class MachineModel {
   }
 
   #appendFault(op: AppendOp): ModelError | null {
-    const stream = this.streams.get(op.stream) ?? new StreamModel();
-    const { claim, lastOfKey, ...conditions } = op.conditions ?? noConditions;
+    const stream = this.streams.get(op.stream) ?? new StreamModel(Number.POSITIVE_INFINITY);
+    const { claim, lastOfKey, existedAt, ...conditions } = op.conditions ?? noConditions;
     if (claim !== undefined && !this.#isHeld(claim)) return { code: 'FENCED' };
+    if (existedAt !== undefined && stream.id > existedAt) return { code: 'NOT_FOUND' };
     const error = stream.fault(conditions);
     if (error !== null || lastOfKey === undefined) return error;
     const expected = stream.lastOfKey(op.key);
@@ -396,7 +404,7 @@ export class MachineModel {
 
   /** @returns the sequence number of the first record. */
   #append(index: Index, op: AppendOp): number {
-    const stream = this.streams.get(op.stream) ?? new StreamModel();
+    const stream = this.streams.get(op.stream) ?? new StreamModel(index);
     this.streams.set(op.stream, stream);
     const { firstSeq, nextSeq: first } = stream;
     stream.append(index, this.#millis, op.records.map(textOf), op);
@@ -413,11 +421,21 @@ export class MachineModel {
     return now !== undefined && now.value !== null && now.createRevision === createRevision;
   }
 
+  #deleteStream(index: Index, term: number, { stream: name, existedAt }: DeleteStream): string {
+    const stream = this.streams.get(name);
+    if (stream === undefined || stream.id > (existedAt ?? index)) {
+      return errorWord({ code: 'NOT_FOUND' }, index);
+    }
+    this.streams.delete(name);
+    this.deletedStreams.push({ name, stream });
+    return `streamDeleted ${stream.nextSeq - stream.firstSeq} ${index} ${term}`;
+  }
+
   #changeStream(index: Index, term: number, { stream: name, change }: ChangeStream): string {
     const known = this.streams.get(name);
     const isMade = change.kind === 'seal' || change.kind === 'setRetention';
     if (known === undefined && !isMade) return errorWord({ code: 'NOT_FOUND' }, index);
-    const stream = known ?? new StreamModel();
+    const stream = known ?? new StreamModel(index);
     const error = stream.change(index, change);
     if (error !== null) return errorWord(error, index);
     this.streams.set(name, stream);

@@ -44,6 +44,8 @@ interface View {
 
 /** The model of one stream. */
 export class StreamModel {
+  /** The entry that created it. */
+  readonly id: Index;
   readonly records: ModelRecord[] = [];
   firstSeq = 1;
   fence = 0;
@@ -55,6 +57,10 @@ export class StreamModel {
   readonly #changed = new Map<Index, StreamState>();
   /** The first sequence number after each trim. */
   readonly #firstSeqs: { readonly index: Index; readonly firstSeq: number }[] = [];
+
+  constructor(id: Index) {
+    this.id = id;
+  }
 
   get nextSeq(): number {
     return this.records.length + 1;
@@ -87,7 +93,7 @@ export class StreamModel {
     const before = this.#marks.findLast(({ seq }) => seq <= firstSeq)?.bytes ?? this.#bytes;
     const bytes = firstSeq === nextSeq ? 0 : this.#bytes - before;
     const views = this.#views.slice(-100).map((view) => ({ ...view }));
-    return { firstSeq, nextSeq, bytes, fence, views, retention: { ...retention } };
+    return { id: this.id, firstSeq, nextSeq, bytes, fence, views, retention: { ...retention } };
   }
 
   /** The error for an append with these conditions; null: it is allowed. */

@@ -11,6 +11,7 @@ import type { AppendOptions, ReadResult, StreamChanged } from '../../src/client/
 import type { StreamState } from '../../src/machine/commands/commands.js';
 import type { StreamRecord } from '../../src/wire/client/client-messages.js';
 import type { ClientChecker } from './client-judge.js';
+import { DeletionWork } from './deletion-work.js';
 import type { Marks } from './marks.js';
 import type { OpenCalls } from './open-calls.js';
 import type { KindOfRead } from './workload.js';
@@ -44,22 +45,26 @@ export class StreamWork {
   readonly #streams: number;
   readonly #rng: Rng;
   readonly #parts: StreamWorkParts;
+  readonly #deletions: DeletionWork;
   readonly #beliefs = new Map<string, Belief>();
 
   constructor(streams: number, rng: Rng, parts: StreamWorkParts) {
     this.#streams = streams;
     this.#rng = rng;
     this.#parts = parts;
+    this.#deletions = new DeletionWork(rng, parts);
   }
 
   /** Starts to follow one of the streams, at random. */
   start(): void {
     if (this.#streams > 0 && this.#rng.below(2) === 0) this.#follow(this.#stream());
+    if (this.#streams > 0) this.#deletions.follow();
   }
 
   /** Starts a random operation, or none. */
   ask(): void {
     if (this.#streams === 0 || this.#rng.below(3) === 0) return;
+    if (this.#rng.below(5) === 0) return this.#deletions.ask();
     const stream = this.#stream();
     switch (this.#rng.below(16)) {
       case 0:

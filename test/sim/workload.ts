@@ -384,8 +384,9 @@ export class SimClient {
     const options = { stream, from: fromSeq, limit, consistency };
     this.#when(
       this.#client.read(options),
-      ({ records, nextSeq, firstSeq, complete }) => {
-        validate.read(stream, fromSeq, { records, nextSeq, firstSeq, complete }, since);
+      (result) => {
+        const { records, nextSeq } = result;
+        validate.read(stream, fromSeq, result, since);
         const texts = records.map(({ data }) => textOf(data));
         asked?.reported(this.#now(), { kind: 'records', records: texts, nextSeq });
         then(fromSeq + records.length, nextSeq);

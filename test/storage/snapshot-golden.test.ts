@@ -54,11 +54,14 @@ const rows: readonly StateRow[] = [
   {
     kind: 'stream',
     name: 'log',
-    firstSeq: 2,
-    nextSeq: 5,
+    id: 12,
+    owner: 1,
     fence: 6,
-    totalBytes: 2 ** 40,
-    lastMillis: 1_700_000_001_000,
+    lastKeyedSeq: 4,
+    lastDelayedSeq: 0,
+    lastTrim: { recordIndex: 12, index: 17 },
+    offsets: { firstSeq: 2, nextSeq: 5, lastIndex: 18, runs: { front: 0, tailAt: 0, tail: [1, 3, 12, 17, 2, 1] } },
+    times: { totalBytes: 2 ** 40, frontBytes: 0, totalCharged: 102, frontCharged: 0, lastMillis: 1_700_000_001_000, marks: { front: 0, tailAt: 0, tail: [1, 1_700_000_000_000, 0, 0, 0] } },
     retention: { recordsMax: 3, bytesMax: null, ageMillisMax: 86_400_000 },
   },
   {
@@ -67,21 +70,6 @@ const rows: readonly StateRow[] = [
       { view: 3, firstSeq: 1, endSeq: 3 },
       { view: 4, firstSeq: 3, endSeq: null },
     ],
-  },
-  {
-    kind: 'marks',
-    baseSeq: 1,
-    baseMillis: 1_700_000_000_000,
-    baseBytes: 0,
-    offsets: Uint32Array.of(0, 0, 0, 2, 1000, 70_000),
-  },
-  {
-    kind: 'runs',
-    baseSeq: 1,
-    baseIndex: 12,
-    seqOffsets: Uint32Array.of(0, 2),
-    indexOffsets: Uint32Array.of(0, 5),
-    recordsPerEntry: Uint16Array.of(2, 1),
   },
 ];
 

@@ -112,6 +112,7 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     write: keyCommandOp,
   }),
   fc.record({ op: fc.constant('changeStream' as const), tag, stream: line, change }),
+  fc.record({ op: fc.constant('deleteStream' as const), tag, stream: line, existedAt: counter }),
   fc.record({ op: keyCommandOp, tag }).map(({ op, tag: session }) => ({ ...op, tag: session })),
   fc.record({
     op: fc.constantFrom('compactKeys' as const, 'skipRevisions' as const),

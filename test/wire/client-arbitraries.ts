@@ -177,6 +177,7 @@ export const clientReply: fc.Arbitrary<ClientReply> = fc.oneof(
     type: fc.constant('records' as const),
     id,
     records: fc.array(streamRecord, { maxLength: 5 }),
+    streamId: counter,
     nextSeq: counter,
     firstSeq: fc.oneof(fc.constant(1), counter),
     complete: fc.boolean(),

@@ -52,6 +52,7 @@ function read(range: ReadRange): ClientRequest {
 }
 
 const state: StreamState = {
+  id: 9,
   firstSeq: 2,
   nextSeq: 6,
   bytes: 7,
@@ -64,7 +65,7 @@ const state: StreamState = {
 };
 
 const stateBytes = [
-  [2, 6, 7, 8, 9, 0, 10].map(u64).join(''),
+  [9, 2, 6, 7, 8, 9, 0, 10].map(u64).join(''),
   `02${[1, 1, 4, 2, 4, 0].map(u64).join('')}`,
 ].join('');
 
@@ -80,15 +81,15 @@ const requests: [ClientRequest, string][] = [
   [{ type: 'command', id: 7, command: new Uint8Array([1, 2]) }, `01${u64(7)}0102`],
   [
     read({ from: { seq: 2 }, backwards: false, limit: 3, bytesMax: 0 }),
-    `02${u64(1)}010000007300${u64(2)}00${u64(3)}${u64(0)}0001`,
+    `02${u64(1)}010000007300${u64(2)}00${u64(3)}${u64(0)}000001`,
   ],
   [
     read({ from: { timeMillis: 5 }, backwards: true, limit: 3, bytesMax: 4 }),
-    `02${u64(1)}010000007301${u64(5)}01${u64(3)}${u64(4)}0001`,
+    `02${u64(1)}010000007301${u64(5)}01${u64(3)}${u64(4)}000001`,
   ],
   [
     { type: 'follow', id: 1, stream: 's', fromSeq: 0, credit: 9 },
-    `03${u64(1)}0100000073${u64(0)}${u64(9)}0000`,
+    `03${u64(1)}0100000073${u64(0)}${u64(9)}000000`,
   ],
   [
     {
@@ -150,11 +151,12 @@ const replies: [ClientReply, string][] = [
       type: 'records',
       id: 1,
       records: [{ seq: 2, index: 3, term: 4, timeMillis: 5, data: new Uint8Array([0xab]) }],
+      streamId: 9,
       nextSeq: 6,
       firstSeq: 1,
       complete: true,
     },
-    `03${u64(1)}${u64(6)}${u64(1)}0101000000${u64(2)}${u64(3)}${u64(4)}${u64(5)}01000000ab00`,
+    `03${u64(1)}${u64(9)}${u64(6)}${u64(1)}0101000000${u64(2)}${u64(3)}${u64(4)}${u64(5)}01000000ab00`,
   ],
   [{ type: 'tail', id: 1, state }, `0d${u64(1)}${stateBytes}`],
   [
@@ -189,7 +191,7 @@ test('a reply over the size of a frame, or of too many rows, is refused', () => 
   const record = { seq: 1, index: 1, term: 1, timeMillis: 1, data };
   const tiny = { ...record, data: new Uint8Array(0) };
   const make = (records: readonly (typeof record)[]): ClientReply => {
-    return { type: 'records', id: 1, records, nextSeq: 9, firstSeq: 1, complete: false };
+    return { type: 'records', id: 1, records, streamId: 1, nextSeq: 9, firstSeq: 1, complete: false };
   };
   assert.throws(() => encodeReply(make([record, record])), isWireError);
   decodeReply(encodeReply(make(Array(batchRecordsMax).fill(tiny))));
@@ -201,6 +203,7 @@ const noRecords: ClientReply = {
   type: 'records',
   id: 1,
   records: [],
+  streamId: 0,
   nextSeq: 1,
   firstSeq: 1,
   complete: true,

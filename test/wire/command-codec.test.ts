@@ -113,30 +113,30 @@ const golden: [string, Command, string][] = [
         claim: { key: text('k7'), createRevision: 7 },
       },
     },
-    `0301000c${'0600000000000000'}${'0700000000000000'}${'02000000'}${'6b37'}` +
+    `0301000c${'0600000000000000'}${'0700000000000000'}${'02000000'}${'6b37'}00` +
       `01000000${'73'}${'01000000'}${'00000000'}`,
   ],
   [
     'seal of whatever view',
     { op: 'changeStream', tag: null, stream: 's', change: { kind: 'seal', view: null } },
-    '080100' + '0100000073' + '0100',
+    '080100' + '0100000073' + '010000',
   ],
   [
     'seal of one view, in a session',
     { op: 'changeStream', tag, stream: 's', change: { kind: 'seal', view: 2 } },
     `080101${'0201000000000000'}${'0300000000000000'}${'0200000000000000'}` +
       '0100000073' +
-      '01010200000000000000',
+      '0101020000000000000000',
   ],
   [
     'openView',
     { op: 'changeStream', tag: null, stream: 's', change: { kind: 'openView', after: 2 } },
-    '080100' + '0100000073' + '020200000000000000',
+    '080100' + '0100000073' + '02020000000000000000',
   ],
   [
     'trim',
     { op: 'changeStream', tag: null, stream: 's', change: { kind: 'trim', beforeSeq: 9 } },
-    '080100' + '0100000073' + '030900000000000000',
+    '080100' + '0100000073' + '03090000000000000000',
   ],
   [
     'setRetention',
@@ -146,7 +146,7 @@ const golden: [string, Command, string][] = [
       stream: 's',
       change: { kind: 'setRetention', recordsMax: 1, bytesMax: null, ageMillisMax: 3 },
     },
-    `080100${'0100000073'}0401${'0100000000000000'}0001${'0300000000000000'}`,
+    `080100${'0100000073'}0401${'0100000000000000'}0001${'0300000000000000'}00`,
   ],
   [
     'grantLease of whatever number',

@@ -41,24 +41,13 @@ export const groupReply: fc.Arbitrary<GroupReply> = fc.oneof(
   fc.record({ kind: is('groupDeleted'), ...place }),
 );
 
+const openSet = fc.record({ size: counter, first: fc.option(positive) });
+
 /** Every row of groups. */
 export const groupRow: fc.Arbitrary<StateRow> = fc.oneof(
-  fc.record({ kind: is('group'), ...names, nextSeq: counter, trimmed: counter }),
-  fc.record({
-    kind: is('openRecord'),
-    seq: counter,
-    deliveries: counter,
-    lease: counter,
-    isDelayed: fc.boolean(),
-  }),
-  fc.record({
-    kind: is('delay'),
-    id: line,
-    ...names,
-    seq: counter,
-    ttlMillis: counter,
-    endMillis: fc.option(positive),
-  }),
+  fc.record({ kind: is('group'), ...names, owner: counter, nextSeq: counter, trimmed: counter, ready: openSet, delayed: openSet }),
+  fc.record({ kind: is('heldRecord'), seq: counter, deliveries: counter, lease: counter }),
+  fc.record({ kind: is('lostGroup'), lease: counter, ...names }),
 );
 
 const position = fc.record({

@@ -102,6 +102,7 @@ test('golden bytes: an error with everything', () => {
 
 test('golden bytes: a stream that was changed', () => {
   const state: StreamState = {
+    id: 7,
     firstSeq: 3,
     nextSeq: 9,
     bytes: 600,
@@ -124,7 +125,7 @@ test('golden bytes: a stream that was changed', () => {
         replyFormat.write(writer, { kind: 'streamChanged', state, index: 8, term: 7 }),
       ),
     ),
-    `08${numbers(8, 7)}${numbers(3, 9, 600, 4, 6, 0, 0)}02${numbers(1, 1, 5, 2, 5, 0)}`,
+    `08${numbers(8, 7)}${numbers(7, 3, 9, 600, 4, 6, 0, 0)}02${numbers(1, 1, 5, 2, 5, 0)}`,
   );
 });
 

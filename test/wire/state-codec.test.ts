@@ -6,7 +6,6 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { batchRecordsMax } from '../../src/base/limits.js';
 import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
 import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { decodeSnapshotHeader, encodeSnapshotHeader } from '../../src/wire/log/snapshot-codec.js';
@@ -22,6 +21,7 @@ import { znodeRow } from './znode-arbitraries.js';
 
 const ids = fc.array(counter, { maxLength: 4 });
 const u32 = fc.nat(0xffff_ffff);
+const list = fc.record({ front: counter, tailAt: counter, tail: ids });
 const limit = fc.option(positive);
 
 /** Every kind of row. */
@@ -55,8 +55,9 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
   znodeRow,
   groupRow,
   authRow,
-  fc.record({ kind: fc.constant('trim' as const), recordIndex: counter, index: counter }),
-  fc.record({ kind: fc.constant('recordKey' as const), key: label, seqs: ids }),
+  fc.record({ kind: fc.constant('aging' as const), after: label }),
+  fc.record({ kind: fc.constant('streamTable' as const), lastOwner: counter, firstGarbage: counter, nextGarbage: counter }),
+  fc.record({ kind: fc.constant('deletions' as const), count: counter, lastIndex: counter, index: counter, recordIndex: counter }),
   fc.record({
     kind: fc.constant('idempotencyKey' as const),
     key: bytes,
@@ -94,11 +95,14 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({
     kind: fc.constant('stream' as const),
     name: label,
-    firstSeq: counter,
-    nextSeq: counter,
+    id: counter,
+    owner: counter,
     fence: counter,
-    totalBytes: counter,
-    lastMillis: counter,
+    lastKeyedSeq: counter,
+    lastDelayedSeq: counter,
+    lastTrim: fc.option(fc.record({ recordIndex: counter, index: counter })),
+    offsets: fc.record({ firstSeq: counter, nextSeq: counter, lastIndex: counter, runs: list }),
+    times: fc.record({ totalBytes: counter, frontBytes: counter, totalCharged: counter, frontCharged: counter, lastMillis: counter, marks: list }),
     retention: fc.record({ recordsMax: limit, bytesMax: limit, ageMillisMax: limit }),
   }),
   fc.record({
@@ -108,29 +112,6 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
       maxLength: 3,
     }),
   }),
-  fc
-    .record({
-      baseSeq: counter,
-      baseMillis: counter,
-      baseBytes: counter,
-      marks: fc.array(fc.tuple(u32, u32, u32), { minLength: 1, maxLength: 3 }),
-    })
-    .map(({ marks, ...bases }) => {
-      return { kind: 'marks' as const, ...bases, offsets: Uint32Array.from(marks.flat()) };
-    }),
-  fc
-    .record({
-      baseSeq: counter,
-      baseIndex: counter,
-      runs: fc.array(fc.tuple(u32, u32, fc.nat(batchRecordsMax)), { minLength: 1, maxLength: 3 }),
-    })
-    .map(({ runs, ...bases }) => ({
-      kind: 'runs' as const,
-      ...bases,
-      seqOffsets: Uint32Array.from(runs.map(([seq]) => seq)),
-      indexOffsets: Uint32Array.from(runs.map(([, index]) => index)),
-      recordsPerEntry: Uint16Array.from(runs.map(([, , records]) => records)),
-    })),
 );
 
 function encodeRows(rows: readonly StateRow[]): Uint8Array {

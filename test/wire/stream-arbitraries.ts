@@ -12,6 +12,7 @@ const view = fc.record({ view: counter, firstSeq: counter, endSeq: fc.option(pos
 
 /** The state of a stream. */
 export const streamState: fc.Arbitrary<StreamState> = fc.record({
+  id: counter,
   firstSeq: counter,
   nextSeq: counter,
   bytes: counter,
@@ -35,6 +36,7 @@ export const readRange: fc.Arbitrary<ReadRange> = fc.record(
     limit: counter,
     bytesMax: fc.oneof(fc.constant(0), counter),
     key: label,
+    existedAt: counter,
   },
   { requiredKeys: ['from', 'backwards', 'limit', 'bytesMax'] },
 );

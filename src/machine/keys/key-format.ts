@@ -226,6 +226,7 @@ const conditions = record<AppendConditions>({
   view: optional(u64),
   claim: maybe(record<Claim>({ key, createRevision: u64, isZnode: maybe(flag) })),
   lastOfKey: maybeNumber,
+  existedAt: maybeNumber,
 });
 const append = record<Omit<AppendOp, 'op'>>({
   stream: nameText,

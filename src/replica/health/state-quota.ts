@@ -126,8 +126,7 @@ export class StateQuota {
   /** Once a tick. */
   ticked(): void {
     if (this.#bounds === null) return;
-    const { clock, log, diskSpace } = this.#deps;
-    const now = clock.monotonicMillis();
+    const { log, diskSpace } = this.#deps;
     const { total, heap } = this.#measure();
     const freeBytes = diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
     this.#history.check(total, Math.min(this.#limits().total - total, freeBytes));

@@ -121,6 +121,7 @@ export class SnapshotSender {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#source?.close();
+    this.#sending?.reader.close();
     if (!hasArrived || this.#progress === null) return;
     const { millis, bytes } = this.#progress;
     this.#deps.log.info({ to: this.#to, index: this.index, bytes, millis }, 'snapshot sent');

@@ -181,12 +181,17 @@ function addToRuns({ firsts, lasts }: Runs, index: Index): void {
 /** The first missing entry with records that are still kept; null: none is missing. */
 function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
   let at = 0;
-  for (const entry of machine.retainedRecords().entries({ first: 1, last: machine.appliedIndex })) {
+  const retained = machine.retainedRecords();
+  try {
+  for (const entry of retained.entries({ first: 1, last: machine.appliedIndex })) {
     if (entry === null) continue;
     while (at < lasts.length && (lasts[at] as Index) < entry.index) at++;
     if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
   }
   return null;
+  } finally {
+    retained.release();
+  }
 }
 
 /** Summarizes a backup that was read. */

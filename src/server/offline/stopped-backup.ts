@@ -174,4 +174,5 @@ async function* partsOf(
     place = part.end;
     yield { ...part.body, transfer: 1 };
   }
+  reader.close();
 }
