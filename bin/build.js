@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { builtinModules } from 'node:module';
 import { basename, dirname, extname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 
@@ -118,6 +119,11 @@ function bundleRequire({ onLoad, onResolve }) {
     contents: `import text from '../../../node_modules/bcryptjs/umd/index.js' with { type: 'text' };
       export const bcryptSource = () => text;`,
   }));
+  onLoad({ filter: /[\\/]helper-sources\.js$/ }, async ({ path }) => {
+    const functions = Object.entries(await import(pathToFileURL(path)));
+    const define = ([name, text]) => `export const ${name} = () => ${JSON.stringify(text())};`;
+    return { contents: functions.map(define).join('\n') };
+  });
   onLoad({ filter: /[\\/]dist[\\/]server[\\/].*\.js$/ }, ({ path }) => ({
     contents: fs
       .readFileSync(path, 'utf8')
@@ -150,11 +156,19 @@ function copyTypesForRequire() {
 function listPackages(outputs) {
   const inputs = Object.values(outputs).flatMap((output) => Object.keys(output.inputs));
   const folders = inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
+  // Its addon is installed beside the program, and contains two libraries.
+  folders.push('node_modules/lmdb');
+  const inAddon = [
+    'lmdb/libraries/liblmdb/COPYRIGHT',
+    'lmdb/libraries/liblmdb/LICENSE',
+    'lz4/lib/LICENSE',
+  ];
   const packages = [...new Set(folders)].sort().map((folder) => {
     const { name, version, license } = JSON.parse(
       fs.readFileSync(`${folder}/package.json`, 'utf8'),
     );
     const files = fs.readdirSync(folder).filter((file) => /^licen[cs]e|^notice/i.test(file));
+    if (name === 'lmdb') files.push(...inAddon.map((file) => `dependencies/${file}`));
     const texts = files.map((file) => fs.readFileSync(join(folder, file), 'utf8').trim());
     return { name, version, license, texts };
   });

@@ -100,7 +100,7 @@ const requests: [ClientRequest, string][] = [
       origin: { sharedIndex: 7, index: 8, term: 6, timeMillis: 5 },
       credit: 9,
     },
-    `03${u64(1)}0100000073${u64(0)}${u64(9)}01${u64(7)}${u64(8)}${u64(6)}${u64(5)}00`,
+    `03${u64(1)}0100000073${u64(0)}${u64(9)}01${u64(7)}${u64(8)}${u64(6)}${u64(5)}0000`,
   ],
   [{ type: 'tail', id: 1, stream: 's', consistency: 'stale' }, `13${u64(1)}010000007300`],
   [
