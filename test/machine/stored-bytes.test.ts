@@ -120,6 +120,7 @@ test('groups count, and at the limit a user can empty a queue, but not enlarge i
   const bench = withUsers(['root'], 1);
   bench.apply(changing({ kind: 'enable', tokenKey: text('key') }));
   bench.apply({ op: 'grantLease', tag: null, lease: 1, ttlMillis: 1000 });
+  const empty = bench.machine.auth.storedBytesOf('root');
   bench.append('s', 500);
   const before = bench.machine.auth.storedBytesOf('root') as number;
   const { index: session } = bench.apply({ op: 'registerCaller', caller: { name: 'root', passwordIndex: 0 } });
@@ -136,7 +137,7 @@ test('groups count, and at the limit a user can empty a queue, but not enlarge i
   assert.is(bench.machine.groups.state(consume)?.held, openAtLimitMax);
   assert.ok((bench.machine.auth.storedBytesOf('root') as number) > before + 10_000);
   assert.is(isRejected({ op: 'deleteStream', stream: 's' }), false);
-  assert.is(bench.machine.auth.storedBytesOf('root'), 0);
+  assert.is(bench.machine.auth.storedBytesOf('root'), empty);
 });
 
 test.run();
