@@ -255,7 +255,9 @@ export const takes = {
       limit: optional(count, 1000),
     }),
   }),
-  seal: call({ options: optionsOf<SealOptions>()({ ...ofStream, ...sameStream, view: stated(count) }) }),
+  seal: call({
+    options: optionsOf<SealOptions>()({ ...ofStream, ...sameStream, view: stated(count) }),
+  }),
   openView: call({ after: count, options: changeOptions }),
   trim: call({ beforeSeq: count, options: changeOptions }),
   deleteStream: call({

@@ -126,8 +126,17 @@ function Deletion({ name, id }: { readonly name: string; readonly id: number }):
         Delete stream
       </button>
       {chosenId !== null && (
-        <Confirm title={`Delete ${shown(name)}?`} verb="Delete" isDangerous run={run} close={() => setChosenId(null)}>
-          <p>Its records and consumer groups are deleted, and programs that follow it get an error. It cannot be undone.</p>
+        <Confirm
+          title={`Delete ${shown(name)}?`}
+          verb="Delete"
+          isDangerous
+          run={run}
+          close={() => setChosenId(null)}
+        >
+          <p>
+            Its records and consumer groups are deleted, and programs that follow it get an error.
+            It cannot be undone.
+          </p>
         </Confirm>
       )}
     </div>

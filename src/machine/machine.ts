@@ -20,6 +20,7 @@ import type {
   Term,
 } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
+import type { LeaseHolders } from './auth/lease-holders.js';
 import { StoredBytes } from './auth/stored-bytes.js';
 import { Alarms } from './cluster/alarms.js';
 import { MemberListings } from './cluster/member-listings.js';
@@ -69,13 +70,13 @@ import type {
 } from './snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from './state-part.js';
 import { StateWeight } from './state-weight.js';
-import { Rows } from './store/rows.js';
+import { type RowBatch, Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
 import type { DeletedStreams } from './streams/deleted-streams.js';
 import type { KeyQuery } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
-import { StreamTable } from './streams/stream-table.js';
 import { RetainedRecords } from './streams/retained-records.js';
+import { StreamTable } from './streams/stream-table.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
 import { firstVersion } from './versions.js';
@@ -120,6 +121,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly znodes: Znodes;
   readonly auth: Auth;
   readonly stored: StoredBytes;
+  readonly holders: LeaseHolders;
   readonly timed: readonly Timed[];
   readonly version = new VersionActive();
   timeMillis = 0;
@@ -138,6 +140,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     this.znodes = new Znodes(this);
     this.auth = new Auth(this, (name) => this.stored.of(name));
     this.stored = new StoredBytes(this);
+    this.holders = new LeaseHolders(this);
+    this.leases.listener = this.holders;
     this.timed = [this.streams, this.groups, this.idempotency, this.znodes];
   }
 
@@ -256,7 +260,9 @@ export class Machine {
   /** The id and the bounds of a stream. Null: it does not exist. */
   stream(name: string): Pick<StreamState, 'id' | 'firstSeq' | 'nextSeq'> | null {
     const stream = this.#parts.streams.find(name);
-    return stream === undefined ? null : { id: stream.id, firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
+    return stream === undefined
+      ? null
+      : { id: stream.id, firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
   }
 
   /** The state of a stream; null: it does not exist. */
@@ -459,11 +465,28 @@ export class Machine {
   /** Returns the present state, which can be read while more entries are applied: data shared with
    * the machine is copied before it changes. The call itself is cheap. */
   freeze(): FrozenState {
+    return this.#freeze(this.#all());
+  }
+
+  /** Like `freeze`, but in place of the stored rows it returns their changes since the last call.
+   * The caller must write that batch to the store. */
+  takeCheckpoint(): FrozenState & { readonly batch: RowBatch } {
+    const { rows, storedRows } = this.#parts;
+    const heapParts = this.#freeze(this.#all().filter((part) => part !== storedRows));
+    return { ...heapParts, batch: rows.takeBatch() };
+  }
+
+  /** The memory of the changed rows that the store does not have yet. */
+  get rows(): Pick<Rows, 'overlayBytes' | 'unwrittenBytes'> {
+    return this.#parts.rows;
+  }
+
+  #freeze(wanted: readonly StatePart[]): FrozenState {
     const { index: configurationIndex, configuration } = this.configuration();
     const index = this.#appliedIndex;
     const term = this.#appliedTerm;
     for (const part of this.#all()) part.flush?.();
-    const parts = this.#all().map((part) => part.freeze());
+    const parts = wanted.map((part) => part.freeze());
     return {
       base: { index, term, configuration, configurationIndex },
       timeMillis: this.#timeMillis,
@@ -497,7 +520,8 @@ export class Machine {
     const caller = this.#callerFor(tag);
     const fault = this.#fault(command, caller);
     if (fault !== null) return refusedWith(meta, fault);
-    const { idempotency } = this.#parts;
+    const { idempotency, holders } = this.#parts;
+    holders.actor = caller?.name;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
     if (command.op === 'consume') {
       const { groups, stored } = this.#parts;

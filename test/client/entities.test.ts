@@ -156,10 +156,13 @@ test('a follow ends with its stream, also if it was away while a new one took th
   const away = collected(cluster.client({ targets: ['b:1'] }).follow());
   await clock.pass(10);
   cluster.cut('b:1');
-  const [deleted] = await clock.until(Promise.all([client.deleteStream('log'), client.appendBatch(['a', 'b'])]));
+  const [deleted] = await clock.until(
+    Promise.all([client.deleteStream('log'), client.appendBatch(['a', 'b'])]),
+  );
   await clock.pass(1000);
   assert.equal(deleted, { records: 1, groups: 0 });
-  for (const { items, code } of [near, away]) assert.equal([items.map(text), code], [['old'], 'NOT_FOUND']);
+  for (const { items, code } of [near, away])
+    assert.equal([items.map(text), code], [['old'], 'NOT_FOUND']);
   assert.is((await clock.until(errorOf(client.read({ from: 2, streamId })))).code, 'NOT_FOUND');
 });
 
@@ -171,7 +174,9 @@ test('a follow of a prefix goes on after a deletion, unless it has missed record
   await clock.pass(10);
   await clock.until(client.deleteStream(stream));
   await clock.until(client.append('new', { stream }));
-  const [missed, resumed] = found.items.map(({ position: after }) => collected(client.follow({ prefix: 'p/', after })));
+  const [missed, resumed] = found.items.map(({ position: after }) =>
+    collected(client.follow({ prefix: 'p/', after })),
+  );
   await clock.pass(10);
   assert.equal([found.items.map(text), found.code], [['1', '2', 'new'], '']);
   assert.equal([missed?.code, resumed?.code, resumed?.items.map(text)], ['TRIMMED', '', ['new']]);

@@ -2,10 +2,10 @@
  * Consumer groups through the client: who gets a record, and when it is delivered again.
  */
 
-import { storedSections } from '../machine/stream-rows.js';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConsumeOptions, Job } from '../../src/client/types/group-shapes.js';
+import { storedSections } from '../machine/stream-rows.js';
 import { errorOf, world } from './world.js';
 
 const stream = 'jobs';

@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { openAtLimitMax } from '../../src/machine/groups/groups.js';
 import { Rng } from '../../src/base/rng.js';
 import { type AuthChange, spaces } from '../../src/machine/commands/auth-commands.js';
 import type { Order } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
+import { openAtLimitMax } from '../../src/machine/groups/groups.js';
 import type { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { sample } from '../soak.js';
@@ -79,7 +79,11 @@ test('all that a user may write counts, and at the limit the user can only delet
   assert.equal(orders.map(isRefused), [false, true, true, true, false, false]);
   bench.apply(changing({ kind: 'setLimits', user: 'ann', limits: { watches: 3 } }));
   const { auth } = restored(bench.machine);
-  assert.equal(auth.state.limits.get('ann'), { requestsPerSecond: 0, storedBytes: streamCost + 20, watches: 3 });
+  assert.equal(auth.state.limits.get('ann'), {
+    requestsPerSecond: 0,
+    storedBytes: streamCost + 20,
+    watches: 3,
+  });
   assert.is(auth.storedBytesOf('ann'), streamCost + 16 + 40, 'a record and a run more');
   bench.apply(changing({ kind: 'deleteUser', user: 'ann' }));
   assert.is(bench.machine.auth.state.limits.get('ann'), undefined);
@@ -123,16 +127,33 @@ test('groups count, and at the limit a user can empty a queue, but not enlarge i
   const empty = bench.machine.auth.storedBytesOf('root');
   bench.append('s', 500);
   const before = bench.machine.auth.storedBytesOf('root') as number;
-  const { index: session } = bench.apply({ op: 'registerCaller', caller: { name: 'root', passwordIndex: 0 } });
+  const { index: session } = bench.apply({
+    op: 'registerCaller',
+    caller: { name: 'root', passwordIndex: 0 },
+  });
   let sequence = 0;
   const isRejected = (order: Order): boolean => {
     const tag = { session, sequence: ++sequence, acknowledgedBelow: 1 };
     return outcome(bench.apply({ ...order, tag } as Command)).includes('STATE_FULL');
   };
   const results = { acknowledged: [], returned: [], retries: [], trims: false };
-  const consume = { op: 'consume', stream: 's', group: 'g', lease: 1, createAt: 1, limit: 500, ...results } as const;
+  const consume = {
+    op: 'consume',
+    stream: 's',
+    group: 'g',
+    lease: 1,
+    createAt: 1,
+    limit: 500,
+    ...results,
+  } as const;
   const seal = { op: 'changeStream', stream: 'new', change: { kind: 'seal', view: null } } as const;
-  const orders = [consume, consume, { ...consume, acknowledged: [1] }, { ...consume, group: 'h' }, seal];
+  const orders = [
+    consume,
+    consume,
+    { ...consume, acknowledged: [1] },
+    { ...consume, group: 'h' },
+    seal,
+  ];
   assert.equal(orders.map(isRejected), [false, true, false, true, true]);
   assert.is(bench.machine.groups.state(consume)?.held, openAtLimitMax);
   assert.ok((bench.machine.auth.storedBytesOf('root') as number) > before + 10_000);

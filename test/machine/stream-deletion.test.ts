@@ -53,9 +53,18 @@ test('a deletion frees everything, in steps that the machine asks for', () => {
   for (let i = 0; i < 2; i++) queue.consume();
   queue.consume({ retries: [{ seq: 3001, delayMillis: 1e9 }], returned: [3002], limit: 0 });
   assert.ok(weight.now.total > 1e6 && weight.now.heap < 20_000, JSON.stringify(weight.now));
-  assert.is(weightOf(deletion, () => true), 'frees');
+  assert.is(
+    weightOf(deletion, () => true),
+    'frees',
+  );
   const reply = queue.apply(deletion);
-  assert.equal(reply, { kind: 'streamDeleted', records: 3003, groups: 1, index: reply.index, term: 1 });
+  assert.equal(reply, {
+    kind: 'streamDeleted',
+    records: 3003,
+    groups: 1,
+    index: reply.index,
+    term: 1,
+  });
   assert.ok(storedSections(queue.machine).length > 5000, 'one entry deletes few rows');
   assert.ok(queue.catchUp() > 3);
   assert.is(storedSections(queue.machine), 'x', 'only the note of the deletion is left');
@@ -75,11 +84,17 @@ test('a new stream of the name inherits nothing, and rejects what is meant for t
   assert.is(word(queue.add(1, { fence: 5, existedAt })), 'NOT_FOUND');
   assert.is(queue.bounds, null);
   const { index } = queue.add(2, { fence: 1, view: 1, expectSeq: 1 });
-  assert.equal([queue.bounds, queue.machine.stream('s')?.id, queue.consume()], [[1, 3], index, [1, 2]]);
+  assert.equal(
+    [queue.bounds, queue.machine.stream('s')?.id, queue.consume()],
+    [[1, 3], index, [1, 2]],
+  );
   const query = { key: 'k', range: [1, 9], limit: 9, backwards: false } as const;
   assert.equal(queue.machine.locateKey('s', query), []);
   const change = { kind: 'trim', beforeSeq: 3 } as const;
-  const old: Command[] = [{ ...deletion, existedAt }, { ...deletion, op: 'changeStream', change, existedAt }];
+  const old: Command[] = [
+    { ...deletion, existedAt },
+    { ...deletion, op: 'changeStream', change, existedAt },
+  ];
   for (const command of old) assert.is(word(queue.apply(command)), 'NOT_FOUND');
   assert.is(word(queue.add(1, { fence: 5, existedAt })), 'NOT_FOUND');
   assert.is(word(queue.add(1, { existedAt: index })), 'appended');
@@ -126,7 +141,12 @@ test('the end of a long delay takes several entries, and frees each record for e
 
 test('the age limits of many streams are applied in several entries', () => {
   const queue = new Queue();
-  const change = { kind: 'setRetention', recordsMax: null, bytesMax: null, ageMillisMax: 5 } as const;
+  const change = {
+    kind: 'setRetention',
+    recordsMax: null,
+    bytesMax: null,
+    ageMillisMax: 5,
+  } as const;
   const names = Array.from({ length: 1200 }, (_, i) => `s${i}`);
   for (const stream of names) {
     queue.apply({ op: 'changeStream', tag: null, stream, change });
@@ -149,7 +169,9 @@ test('the records of a key are those of a plain list, and trims delete their row
     if (i % 50 === 49) queue.trim(rng.below(keys.length));
     const range = [rng.below(keys.length), rng.below(keys.length + 3)] as const;
     const query = { key, range, limit: rng.between(1, 9), backwards: i % 2 === 0 };
-    const all = queue.machine.locate('s', 1, 9999).filter(({ seq }) => keys[seq] === key && seq >= range[0] && seq < range[1]);
+    const all = queue.machine
+      .locate('s', 1, 9999)
+      .filter(({ seq }) => keys[seq] === key && seq >= range[0] && seq < range[1]);
     const wanted = query.backwards ? all.slice(-query.limit) : all.slice(0, query.limit);
     assert.equal(queue.machine.locateKey('s', query), wanted);
   }
@@ -165,7 +187,10 @@ test('only the last deletions are listed', () => {
     return queue.apply(deletion).index;
   });
   const { deletedStreams } = queue.machine;
-  assert.equal(deletedStreams.after(0, 1e6).map(({ index }) => index), indexes.slice(2));
+  assert.equal(
+    deletedStreams.after(0, 1e6).map(({ index }) => index),
+    indexes.slice(2),
+  );
   assert.is(deletedStreams.forgotten.index, indexes[1]);
 });
 

@@ -193,8 +193,8 @@ function compare(machine: Machine, model: MachineModel): void {
     const state = known.state();
     assert.equal(machine.streamState(name), state);
     assert.equal(listed[at]?.state, state);
-    const { firstSeq, nextSeq } = state;
-    assert.equal(machine.stream(name), { firstSeq, nextSeq });
+    const { id, firstSeq, nextSeq } = state;
+    assert.equal(machine.stream(name), { id, firstSeq, nextSeq });
     const places = machine.locate(name, 0, 20_000);
     assert.equal(places, placesOf(known).slice(0, 10_000));
   }

@@ -38,7 +38,7 @@ export const readerMutants: readonly Mutant[] = [
     name: 'conditions-shared',
     traps: [],
     file: 'src/client/calls/stream-calls.ts',
-    from: ' && mayShare(read)',
+    from: ' || !mayShare(read)',
     to: '',
     killer: { file: 'client/streams.test.ts', test: 'appends with conditions travel alone' },
     why: 'records of other callers are appended, or refused, under the condition of one',

@@ -278,7 +278,8 @@ export class ClientChecker {
     const known = stream?.id === id ? stream.records[seq - 1] : undefined;
     demand(
       record.seq === seq && known?.text === textOf(record.data),
-      () => `record ${seq} of ${name} (id ${id}) was given as ${record.seq} "${textOf(record.data)}"`,
+      () =>
+        `record ${seq} of ${name} (id ${id}) was given as ${record.seq} "${textOf(record.data)}"`,
     );
   }
 
@@ -288,7 +289,8 @@ export class ClientChecker {
   }
 
   #deleted(name: string, id: Index): StreamModel | undefined {
-    return this.#model.deletedStreams.find((one) => one.name === name && one.stream.id === id)?.stream;
+    return this.#model.deletedStreams.find((one) => one.name === name && one.stream.id === id)
+      ?.stream;
   }
 
   /** The final check: all writes were done at most once, in the order of calls, none refused. */

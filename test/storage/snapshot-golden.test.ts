@@ -60,8 +60,20 @@ const rows: readonly StateRow[] = [
     lastKeyedSeq: 4,
     lastDelayedSeq: 0,
     lastTrim: { recordIndex: 12, index: 17 },
-    offsets: { firstSeq: 2, nextSeq: 5, lastIndex: 18, runs: { front: 0, tailAt: 0, tail: [1, 3, 12, 17, 2, 1] } },
-    times: { totalBytes: 2 ** 40, frontBytes: 0, totalCharged: 102, frontCharged: 0, lastMillis: 1_700_000_001_000, marks: { front: 0, tailAt: 0, tail: [1, 1_700_000_000_000, 0, 0, 0] } },
+    offsets: {
+      firstSeq: 2,
+      nextSeq: 5,
+      lastIndex: 18,
+      runs: { front: 0, tailAt: 0, tail: [1, 3, 12, 17, 2, 1] },
+    },
+    times: {
+      totalBytes: 2 ** 40,
+      frontBytes: 0,
+      totalCharged: 102,
+      frontCharged: 0,
+      lastMillis: 1_700_000_001_000,
+      marks: { front: 0, tailAt: 0, tail: [1, 1_700_000_000_000, 0, 0, 0] },
+    },
     retention: { recordsMax: 3, bytesMax: null, ageMillisMax: 86_400_000 },
   },
   {

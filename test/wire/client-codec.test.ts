@@ -191,7 +191,15 @@ test('a reply over the size of a frame, or of too many rows, is refused', () => 
   const record = { seq: 1, index: 1, term: 1, timeMillis: 1, data };
   const tiny = { ...record, data: new Uint8Array(0) };
   const make = (records: readonly (typeof record)[]): ClientReply => {
-    return { type: 'records', id: 1, records, streamId: 1, nextSeq: 9, firstSeq: 1, complete: false };
+    return {
+      type: 'records',
+      id: 1,
+      records,
+      streamId: 1,
+      nextSeq: 9,
+      firstSeq: 1,
+      complete: false,
+    };
   };
   assert.throws(() => encodeReply(make([record, record])), isWireError);
   decodeReply(encodeReply(make(Array(batchRecordsMax).fill(tiny))));

@@ -45,7 +45,15 @@ const openSet = fc.record({ size: counter, first: fc.option(positive) });
 
 /** Every row of groups. */
 export const groupRow: fc.Arbitrary<StateRow> = fc.oneof(
-  fc.record({ kind: is('group'), ...names, owner: counter, nextSeq: counter, trimmed: counter, ready: openSet, delayed: openSet }),
+  fc.record({
+    kind: is('group'),
+    ...names,
+    owner: counter,
+    nextSeq: counter,
+    trimmed: counter,
+    ready: openSet,
+    delayed: openSet,
+  }),
   fc.record({ kind: is('heldRecord'), seq: counter, deliveries: counter, lease: counter }),
   fc.record({ kind: is('lostGroup'), lease: counter, ...names }),
 );

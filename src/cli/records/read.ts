@@ -59,7 +59,8 @@ export async function readRecords(context: CommandContext, words: ReadWords): Pr
 /** Prints existing and new records, until Ctrl-C or until `limit` is reached. */
 export async function followRecords(
   context: CommandContext,
-  words: Pick<ReadWords, 'from' | 'limit'> & Pick<FollowOptions, 'stream' | 'streamId' | 'key' | 'prefix'>,
+  words: Pick<ReadWords, 'from' | 'limit'> &
+    Pick<FollowOptions, 'stream' | 'streamId' | 'key' | 'prefix'>,
   show = showTimed,
 ): Promise<void> {
   const { client, json, interrupt } = context;
@@ -134,7 +135,11 @@ export async function query(context: CommandContext, options: QueryOptions): Pro
     if (last === undefined) break;
   }
   if (!options.follow || left === 0) return;
-  await followRecords(context, { stream, ...same, from, limit: Number.isFinite(left) ? left : null }, show);
+  await followRecords(
+    context,
+    { stream, ...same, from, limit: Number.isFinite(left) ? left : null },
+    show,
+  );
 }
 
 /** The number of records; and where they begin, if older ones were trimmed. */

@@ -95,7 +95,10 @@ export async function trim(
 }
 
 /** Deletes a stream. */
-export async function deleteStream({ client, json, timeoutMillis }: CommandContext, name: string): Promise<void> {
+export async function deleteStream(
+  { client, json, timeoutMillis }: CommandContext,
+  name: string,
+): Promise<void> {
   const { records, groups } = await client.deleteStream(name, { timeoutMillis });
   if (json) printJson({ deleted: name, records, groups });
   else print(`deleted the stream "${printable(name)}" (records: ${records}, groups: ${groups})`);

@@ -25,14 +25,17 @@ export class FenceOrigins {
   tied<Op extends KeyOp>(op: Op): Op {
     if (this.#origins.size === 0) return op;
     if (op.op === 'txn') {
-      const [success, failure] = [op.success, op.failure].map((ops) => ops.map((one) => this.tied(one)));
+      const [success, failure] = [op.success, op.failure].map((ops) =>
+        ops.map((one) => this.tied(one)),
+      );
       return { ...op, success, failure };
     }
     if (op.op !== 'append' || op.conditions === undefined) return op;
     const { fence, view, existedAt } = op.conditions;
     const origin = this.#origins.get(op.stream);
     if (origin === undefined || existedAt !== undefined) return op;
-    const isOld = fence === null ? view !== null && view === origin.view : fence <= (origin.fence ?? 0);
+    const isOld =
+      fence === null ? view !== null && view === origin.view : fence <= (origin.fence ?? 0);
     return isOld ? { ...op, conditions: { ...op.conditions, existedAt: origin.index } } : op;
   }
 
@@ -50,7 +53,11 @@ export class FenceOrigins {
     const { fence = null, view = null } = conditions ?? {};
     if (fence === null && view === null) return;
     const known = this.#origins.get(stream);
-    this.#origins.set(stream, { fence: fence ?? known?.fence ?? null, view: view ?? known?.view ?? null, index });
+    this.#origins.set(stream, {
+      fence: fence ?? known?.fence ?? null,
+      view: view ?? known?.view ?? null,
+      index,
+    });
   }
 
   /** This client has deleted a stream, or opened a view of it. So it knows that tokens are new. */

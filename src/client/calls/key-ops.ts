@@ -168,7 +168,15 @@ const appendWords = optionsOf<AppendOpOptions>()(appendOpOptions);
 /** The operation that appends records. */
 export function appendOp(
   records: readonly Uint8Array[],
-  { stream, key: named, delayMillis, expectSeq, fence, view, streamId }: ReturnType<typeof appendWords>,
+  {
+    stream,
+    key: named,
+    delayMillis,
+    expectSeq,
+    fence,
+    view,
+    streamId,
+  }: ReturnType<typeof appendWords>,
 ): AppendOp {
   const op: AppendOp = {
     op: 'append',

@@ -14,19 +14,19 @@ import type {
   AppendOptions,
   AppendResult,
   BatchResult,
+  CallOptions,
   Data,
   FollowOptions,
   PrefixRecord,
   ReadOptions,
   ReadResult,
   RetentionLimits,
+  SameStreamOptions,
   SealOptions,
   StreamChanged,
-  StreamFollow,
   StreamChangeOptions,
   StreamDeleted,
-  SameStreamOptions,
-  CallOptions,
+  StreamFollow,
   StreamReadOptions,
   StreamsOptions,
   StreamsResult,
@@ -53,7 +53,11 @@ export abstract class StreamCalls extends Caller {
       if (record.length > sharedRecordBytesMax || !mayShare(read)) {
         return this.#append([record], read, appended);
       }
-      const order = { op: 'record', stream, record: record === data ? copied(record) : record } as const;
+      const order = {
+        op: 'record',
+        stream,
+        record: record === data ? copied(record) : record,
+      } as const;
       return { order, options: read, result: appended };
     });
   }
@@ -97,7 +101,13 @@ export abstract class StreamCalls extends Caller {
     }
     this.begin();
     if (prefix !== undefined) return this.core.follows.startPrefix({ prefix, after, signal });
-    return this.core.follows.start({ stream: stream ?? 'log', streamId, fromSeq: from ?? 0, key, signal });
+    return this.core.follows.start({
+      stream: stream ?? 'log',
+      streamId,
+      fromSeq: from ?? 0,
+      key,
+      signal,
+    });
   }
 
   /** The state of a stream: its ends, views, fence and retention. Rejects with NOT_FOUND. */
@@ -164,7 +174,11 @@ export abstract class StreamCalls extends Caller {
         this.fenceOrigins.forget(name);
         return { records: reply.records, groups: reply.groups };
       };
-      return { order: { op: 'deleteStream', stream: name, ...sameStream(read) }, options: read, result };
+      return {
+        order: { op: 'deleteStream', stream: name, ...sameStream(read) },
+        options: read,
+        result,
+      };
     });
   }
 
@@ -186,7 +200,12 @@ export abstract class StreamCalls extends Caller {
   ): Promise<StreamChanged> {
     return this.write(() => {
       const [change, options] = read();
-      const order = { op: 'changeStream', stream: options.stream, change, ...sameStream(options) } as const;
+      const order = {
+        op: 'changeStream',
+        stream: options.stream,
+        change,
+        ...sameStream(options),
+      } as const;
       const result = (reply: DoneReply): StreamChanged | null => {
         if (change.kind === 'openView') this.fenceOrigins.forget(options.stream);
         return streamChanged(reply);
@@ -200,7 +219,10 @@ export abstract class StreamCalls extends Caller {
  * count for a whole command. */
 function mayShare(read: ReturnType<typeof takes.append.options>): boolean {
   const { expectSeq, fence, view, key, idempotencyKey, delayMillis, streamId } = read;
-  return (expectSeq ?? fence ?? view ?? key ?? idempotencyKey ?? streamId) === undefined && delayMillis === 0;
+  return (
+    (expectSeq ?? fence ?? view ?? key ?? idempotencyKey ?? streamId) === undefined &&
+    delayMillis === 0
+  );
 }
 
 function sameStream({ streamId }: Pick<ReadWords, 'streamId'>): SameStream {
@@ -220,7 +242,13 @@ interface ReadWords {
 
 /** The range that the options select. @throws QuorateError BAD_REQUEST if they contradict. */
 function rangeOf({ from, since, key, backwards, limit, bytesMax, ...read }: ReadWords): ReadRange {
-  const how = { backwards, limit, bytesMax, ...(key !== undefined && { key }), ...sameStream(read) };
+  const how = {
+    backwards,
+    limit,
+    bytesMax,
+    ...(key !== undefined && { key }),
+    ...sameStream(read),
+  };
   if (since === undefined) return { from: { seq: from ?? 0 }, ...how };
   if (from !== undefined) {
     throw new QuorateError('BAD_REQUEST', 'give a sequence or a time to read from, not both');

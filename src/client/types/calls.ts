@@ -67,7 +67,8 @@ export interface IdempotencyOptions {
   /** Text of 1 to 255 bytes. If the same kind of write to the same stream or key has succeeded with
    * it before, nothing is written, and the call returns the result of that write. */
   readonly idempotencyKey?: string;
-  /** How long the cluster remembers the idempotency key, milliseconds. @default 24 hours */
+  /** How long the cluster remembers the idempotency key, milliseconds; at most a week.
+   * @default 24 hours */
   readonly idempotencyMillis?: number | undefined;
 }
 

@@ -296,7 +296,10 @@ class StreamFollow extends Follow {
     const { stream, key } = this.#request;
     const existedAt = this.#existedAt;
     const range = { from: { seq: this.#nextSeq }, backwards: false, limit, bytesMax: 0 };
-    const only = { ...(key !== undefined && { key }), ...(existedAt !== undefined && { existedAt }) };
+    const only = {
+      ...(key !== undefined && { key }),
+      ...(existedAt !== undefined && { existedAt }),
+    };
     this.#replica.readRecords(stream, { ...range, ...only }, 'stale', answer);
   }
 

@@ -61,7 +61,11 @@ async function done(replica: Means['replica'], request: OperatorRequest): Promis
 }
 
 async function deleteStream(args: Args, { session }: Means): Promise<string> {
-  const order = { op: 'deleteStream', stream: args.text('stream'), existedAt: args.whole('id') } as const;
+  const order = {
+    op: 'deleteStream',
+    stream: args.text('stream'),
+    existedAt: args.whole('id'),
+  } as const;
   await outcomeOf<Reply>((answer) => session.execute(order, answer));
   return 'the stream is deleted';
 }

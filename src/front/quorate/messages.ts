@@ -63,7 +63,11 @@ export const FollowRequest = new MessageType({
   stream_id: int(4),
 });
 
-export const TrimRequest = new MessageType({ stream: string(1), before_seq: int(2), stream_id: int(3) });
+export const TrimRequest = new MessageType({
+  stream: string(1),
+  before_seq: int(2),
+  stream_id: int(3),
+});
 
 export const DeleteStreamRequest = new MessageType({ stream: string(1), stream_id: int(2) });
 

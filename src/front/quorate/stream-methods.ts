@@ -67,7 +67,14 @@ export function streamMethods(backend: Backend, recordBytesMax: number): Service
     Read: unary(messages.ReadRequest, ReadResponse, (request, call) => {
       const { stream, from_seq: seq, backwards, key, stale } = request;
       const limit = Math.min(request.limit || readLimitDefault, readLimitMax);
-      const range = { from: { seq }, backwards, limit, bytesMax: 0, ...(key !== '' && { key }), ...sameStream(request) };
+      const range = {
+        from: { seq },
+        backwards,
+        limit,
+        bytesMax: 0,
+        ...(key !== '' && { key }),
+        ...sameStream(request),
+      };
       const answer = orFail(call, (read: RecordsRead) => call.reply(readResponse(read)));
       replica.readRecords(stream || defaultStream, range, stale ? 'stale' : 'linearizable', answer);
     }),
@@ -92,7 +99,10 @@ export function streamMethods(backend: Backend, recordBytesMax: number): Service
       if (stream === '') throw badRequest('name the stream to trim');
       const change = { kind: 'trim', beforeSeq: before_seq } as const;
       const answer = orFail(call, () => call.reply({}));
-      sessionOf(call).execute({ op: 'changeStream', stream, change, ...sameStream(request) }, answer);
+      sessionOf(call).execute(
+        { op: 'changeStream', stream, change, ...sameStream(request) },
+        answer,
+      );
     }),
 
     DeleteStream: unary(messages.DeleteStreamRequest, messages.Empty, (request, call) => {
@@ -115,7 +125,12 @@ export function recordOf(record: StreamRecord): Writable<typeof messages.Record.
 }
 
 function readResponse(read: RecordsRead): Writable<typeof messages.ReadResponse.fields> {
-  return { records: read.records.map(recordOf), first_seq: read.firstSeq, next_seq: read.nextSeq, stream_id: read.streamId };
+  return {
+    records: read.records.map(recordOf),
+    first_seq: read.firstSeq,
+    next_seq: read.nextSeq,
+    stream_id: read.streamId,
+  };
 }
 
 /** @throws GrpcFailure */
@@ -127,7 +142,12 @@ function appendOrder(request: AppendRequest, recordBytesMax: number): Order {
   }
   const stream = request.stream || defaultStream;
   const claim = claimOf(request.fence);
-  const conditions = { expectSeq: expectSeq || null, fence: null, view: null, ...sameStream(request) };
+  const conditions = {
+    expectSeq: expectSeq || null,
+    fence: null,
+    view: null,
+    ...sameStream(request),
+  };
   const op: AppendOp = {
     op: 'append',
     stream,

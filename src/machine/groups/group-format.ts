@@ -55,7 +55,14 @@ const openSet = record<OpenSetState>({ size: u64, first: u64OrNull });
 const rows: RowFormats<GroupRow | LostGroupRow> = {
   group: {
     code: 30,
-    body: record({ ...names, owner: u64, nextSeq: u64, trimmed: u64, ready: openSet, delayed: openSet }),
+    body: record({
+      ...names,
+      owner: u64,
+      nextSeq: u64,
+      trimmed: u64,
+      ready: openSet,
+      delayed: openSet,
+    }),
   },
   heldRecord: { code: 31, place: 'among', body: record({ seq: u64, deliveries: u64, lease: u64 }) },
   lostGroup: { code: 32, body: record({ lease: u64, ...names }) },

@@ -6,8 +6,8 @@
  *
  * Order: policy · tombstones · history · listings · alarms · leases · keys and their versions ·
  * sessions, each with its replies · time checkpoints · streams, each with the rows that belong to
- * it · consumer groups, each with its held records · lost groups · idempotency keys · roles and users ·
- * znodes · the rows of the store.
+ * it · consumer groups, each with its held records · lost groups · roles and users ·
+ * ZooKeeper's sessions · the rows of the store.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
@@ -183,13 +183,6 @@ export interface LostGroupRow {
   readonly group: string;
 }
 
-/** An idempotency key with the reply of its write, by ascending key. */
-export interface IdempotencyRow extends Omit<Deadline<string>, 'id'> {
-  readonly kind: 'idempotencyKey';
-  readonly key: Uint8Array;
-  readonly reply: Reply;
-}
-
 /** The policy: always exactly one row, the first. */
 export type PolicyRow = { readonly kind: 'policy' } & PolicyState;
 
@@ -326,7 +319,6 @@ export type StateRow =
   | LostGroupRow
   | AuthRow
   | ZnodeRow
-  | IdempotencyRow
   | StoredRow;
 
 /** The state of a machine at one moment. It stays the same, whatever is applied later. */

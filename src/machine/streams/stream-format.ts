@@ -12,11 +12,7 @@
  * are WireErrors.
  */
 
-import {
-  batchRecordsMax,
-  commandBytesMax,
-  streamViewsReported,
-} from '../../base/limits.js';
+import { batchRecordsMax, commandBytesMax, streamViewsReported } from '../../base/limits.js';
 import { decodeUtf8, utf8Length } from '../../base/utf8.js';
 import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
@@ -396,7 +392,12 @@ const replies: Variants<StreamReply, 'kind'> = {
 
 const listState = record<ListState>({ front: u64, tailAt: u64, tail: numbers });
 
-const offsets = record<OffsetIndexState>({ firstSeq: u64, nextSeq: u64, lastIndex: u64, runs: listState });
+const offsets = record<OffsetIndexState>({
+  firstSeq: u64,
+  nextSeq: u64,
+  lastIndex: u64,
+  runs: listState,
+});
 
 const times = record<TimeIndexState>({
   totalBytes: u64,
@@ -411,7 +412,10 @@ const storedName = text(nameBytesMax, 'stream name');
 
 const rows: RowFormats<StreamRows> = {
   streamTable: { code: 11, body: record({ lastOwner: u64, firstGarbage: u64, nextGarbage: u64 }) },
-  deletions: { code: 12, body: record({ count: u64, lastIndex: u64, index: u64, recordIndex: u64 }) },
+  deletions: {
+    code: 12,
+    body: record({ count: u64, lastIndex: u64, index: u64, recordIndex: u64 }),
+  },
   aging: { code: 23, body: record({ after: storedName }) },
   reading: { code: 22, body: record({ index: u64, uptimeMillis: u64 }) },
   stream: {

@@ -11,7 +11,12 @@
 import { assert } from '../../base/assert.js';
 import type { Index } from '../../raft/types.js';
 import type { RecordPlace, Retention, StreamState } from '../commands/commands.js';
-import { StateRowError, type StreamRow, type StreamRows, type Trim } from '../snapshot/state-rows.js';
+import {
+  StateRowError,
+  type StreamRow,
+  type StreamRows,
+  type Trim,
+} from '../snapshot/state-rows.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { OffsetIndex } from './offset-index.js';
 import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.js';
@@ -38,7 +43,7 @@ export class Stream {
   readonly #at: StreamRowsAt;
   readonly #runs: OffsetIndex;
   readonly #marks: TimeIndex;
-  #views = new StreamViews();
+  readonly views: StreamViews;
   #fence = 0;
   #retention = unlimited;
   /** A trim behind these records need not look for rows of keys, or of delays. */
@@ -47,7 +52,13 @@ export class Stream {
   #lastTrim: Trim | null = null;
 
   /** Creates an empty stream. */
-  constructor({ name, id }: Pick<StreamRow, 'name' | 'id'>, epoch: number, at: StreamRowsAt) {
+  constructor(
+    { name, id }: Pick<StreamRow, 'name' | 'id'>,
+    epoch: number,
+    at: StreamRowsAt,
+    views = new StreamViews(),
+  ) {
+    this.views = views;
     this.name = name;
     this.id = id;
     this.epoch = epoch;
@@ -59,10 +70,6 @@ export class Stream {
   /** The number of its rows (stream-table.ts). */
   get owner(): number {
     return this.#at.owner;
-  }
-
-  get views(): StreamViews {
-    return this.#views;
   }
 
   /** The first kept record; `nextSeq` when there is none. */
@@ -88,7 +95,7 @@ export class Stream {
   /** Estimated bytes on the heap. */
   get heapBytes(): number {
     const indexes = this.#runs.heapBytes + this.#marks.heapBytes;
-    return streamCost + this.name.length + this.#views.count * viewCost + indexes;
+    return streamCost + this.name.length + this.views.count * viewCost + indexes;
   }
 
   /** Estimated bytes in the store: its indexes, record keys and delays. */
@@ -148,7 +155,9 @@ export class Stream {
 
   /** The last kept record with this key; 0: there is none. */
   lastOfKey(key: string): number {
-    return this.locateKey({ key, range: [1, this.nextSeq], limit: 1, backwards: true })[0]?.seq ?? 0;
+    return (
+      this.locateKey({ key, range: [1, this.nextSeq], limit: 1, backwards: true })[0]?.seq ?? 0
+    );
   }
 
   /** Finds kept records of a key, ascending. */
@@ -183,8 +192,10 @@ export class Stream {
     const { table, owner } = this.#at;
     const { firstSeq } = this;
     this.#lastTrim = this.trimAt(seq, index);
-    if (this.#lastKeyedSeq >= firstSeq) table.discard(spanOf(owner, section.keysBySeq, firstSeq, seq));
-    if (this.#lastDelayedSeq >= firstSeq) table.discard(spanOf(owner, section.delays, firstSeq, seq));
+    if (this.#lastKeyedSeq >= firstSeq)
+      table.discard(spanOf(owner, section.keysBySeq, firstSeq, seq));
+    if (this.#lastDelayedSeq >= firstSeq)
+      table.discard(spanOf(owner, section.delays, firstSeq, seq));
     this.#runs.trim(seq);
     if (seq === this.nextSeq) this.#marks.trimAll();
     else this.#marks.trim(seq);
@@ -234,9 +245,8 @@ export class Stream {
   /** Returns a copy with the same rows. Only one of the two may change from now on.
    * @param reader a view of the rows at this moment, for a copy that is only read while they change */
   copy(epoch: number, reader = this.#at.reader): Stream {
-    const copy = new Stream(this, epoch, { ...this.#at, reader });
+    const copy = new Stream(this, epoch, { ...this.#at, reader }, this.views.copy());
     copy.#take(this.#row());
-    copy.#views = this.#views.copy();
     return copy;
   }
 

@@ -125,7 +125,8 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
 
   apply(meta: ApplyMeta, command: StreamCommand): Reply {
     if (command.op === 'append') return this.#append(meta, command);
-    const reply = command.op === 'deleteStream' ? this.#delete(meta, command) : this.#doChange(meta, command);
+    const reply =
+      command.op === 'deleteStream' ? this.#delete(meta, command) : this.#doChange(meta, command);
     if (reply.kind !== 'refused') this.#parts.streamTable.collect();
     return reply;
   }
@@ -350,7 +351,10 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     }
     const nextSeqs = new Map<string, number>();
     for (const [name, records] of byStream) {
-      nextSeqs.set(name, this.#grow(meta, this.#toChange(name, this.find(name), meta.index), records));
+      nextSeqs.set(
+        name,
+        this.#grow(meta, this.#toChange(name, this.find(name), meta.index), records),
+      );
     }
     return appends.map((append) => {
       const firstSeq = nextSeqs.get(append.stream) as number;
@@ -379,7 +383,10 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     const claim = conditions?.claim;
     const holders = claim?.isZnode ? this.#parts.znodes : this.#parts.keys;
     const held = claim === undefined ? null : holders.claimFault(claim);
-    const fault = held ?? recordsFault(append) ?? validateSameStream(stream, append.stream, conditions?.existedAt);
+    const fault =
+      held ??
+      recordsFault(append) ??
+      validateSameStream(stream, append.stream, conditions?.existedAt);
     if (fault !== null) return fault;
     // The names of existing streams were checked at their creation.
     const message = stream === undefined ? streamNameFault(append.stream) : null;

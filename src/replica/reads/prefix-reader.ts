@@ -104,13 +104,16 @@ export class PrefixReader {
       if (!outcome.ok) {
         const { code, message } = outcome.error;
         // Other streams of the prefix still exist.
-        return answer(code === 'NOT_FOUND' ? { ok: false, error: { code: 'TRIMMED', message } } : outcome);
+        return answer(
+          code === 'NOT_FOUND' ? { ok: false, error: { code: 'TRIMMED', message } } : outcome,
+        );
       }
       const read = outcome.value.map((record, at): NamedRecord => {
         return { ...record, stream: (places[at] as StreamPlace).stream };
       });
       this.#taken = this.#taken.slice(read.length);
-      const more = this.#taken.length + this.#heads.size > 0 || (read.length > 0 && this.#hasSeenDeletions);
+      const more =
+        this.#taken.length + this.#heads.size > 0 || (read.length > 0 && this.#hasSeenDeletions);
       answer({ ok: true, value: { records: read, beganAt, more } });
     });
   }
@@ -134,7 +137,8 @@ export class PrefixReader {
     }
     const deletions = deletedStreams.after(this.#checkedIndex, streamsPerTurn);
     for (const deletion of deletions) {
-      if (deletion.trimIndex > beganAt && this.#hasUnread(deletion)) return trimmed(deletion.stream);
+      if (deletion.trimIndex > beganAt && this.#hasUnread(deletion))
+        return trimmed(deletion.stream);
       this.#checkedIndex = deletion.index;
       this.#hasSeenDeletions = true;
     }

@@ -267,7 +267,11 @@ class TimeSearch {
   }
 
   #search(): void {
-    const error = validateSameStream(this.#source.machine.stream(this.#stream), this.#stream, this.#id);
+    const error = validateSameStream(
+      this.#source.machine.stream(this.#stream),
+      this.#stream,
+      this.#id,
+    );
     if (error !== null) return this.#found({ ok: false, error });
     for (;;) {
       const { firstSeq } = endsOf(this.#source, this.#stream);

@@ -183,12 +183,12 @@ function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
   let at = 0;
   const retained = machine.retainedRecords();
   try {
-  for (const entry of retained.entries({ first: 1, last: machine.appliedIndex })) {
-    if (entry === null) continue;
-    while (at < lasts.length && (lasts[at] as Index) < entry.index) at++;
-    if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
-  }
-  return null;
+    for (const entry of retained.entries({ first: 1, last: machine.appliedIndex })) {
+      if (entry === null) continue;
+      while (at < lasts.length && (lasts[at] as Index) < entry.index) at++;
+      if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
+    }
+    return null;
   } finally {
     retained.release();
   }
