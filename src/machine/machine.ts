@@ -20,7 +20,7 @@ import type {
   Term,
 } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
-import type { LeaseHolders } from './auth/lease-holders.js';
+import { LeaseHolders } from './auth/lease-holders.js';
 import { StoredBytes } from './auth/stored-bytes.js';
 import { Alarms } from './cluster/alarms.js';
 import { MemberListings } from './cluster/member-listings.js';
