@@ -1,7 +1,7 @@
 /**
- * The port to the store: an ordered map from bytes to bytes on this server's disk. The state machine
- * keeps its data there as rows, so that its memory does not grow with the data. Servers use LMDB.
- * The simulator and the unit tests use an engine in memory.
+ * The port to the store: an ordered map from bytes to bytes on this server's disk. The state
+ * machine keeps its data there as rows, so that its memory does not grow with the data. Servers use
+ * LMDB. The simulator and the unit tests use an engine in memory.
  *
  * Reads are synchronous. A key is a string with one character per byte (U+0000 to U+00FF). It is
  * never empty, and may have any length. Keys are ordered as such strings are.

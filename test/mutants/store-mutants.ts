@@ -14,7 +14,7 @@ export const storeMutants: readonly Mutant[] = [
     file: 'src/storage/store/record-cursor.ts',
     from: 'checksumOf(this.hash, this.kind, this.payload) !== this.checksum',
     to: 'false',
-    killer: { file: damage, test: 'a changed value fails reads' },
+    killer: { file: damage, test: 'a changed value' },
     why: 'a flipped bit is served as a value',
   },
   {
@@ -23,7 +23,7 @@ export const storeMutants: readonly Mutant[] = [
     file: 'src/storage/store/record-cursor.ts',
     from: 'if (!isInGap || keyHash(below) !== this.link) throw this.#lost();',
     to: '',
-    killer: { file: damage, test: 'a page that has lost its rows fails reads' },
+    killer: { file: damage, test: 'a page that has lost its rows' },
     why: 'a key on a damaged page seems not to exist',
   },
   {

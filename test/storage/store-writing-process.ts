@@ -1,6 +1,6 @@
 /**
- * Writes batches and shrinks the store, until it is killed. Batch N sets all rows to N, and prints N
- * when it is done. With "exit" as its second argument, it exits by itself during a batch.
+ * Writes batches and shrinks the store, until it is killed. Batch N sets all rows to N, and prints
+ * N when it is done. With "exit" as its second argument, it exits by itself during a batch.
  */
 
 import { openStore } from '../../src/storage/store/lmdb-store.js';

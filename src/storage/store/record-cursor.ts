@@ -2,7 +2,7 @@
  * Reads records, and proves each answer. LMDB checks nothing: after a flipped bit it returns wrong
  * values, skips keys, or finds nothing. So the value of each key in LMDB begins with a header:
  *
- *     checksum  4 bytes, little-endian: CRC-32 of the payload, seeded by the key's hash and the kind
+ *     checksum  4 bytes, little-endian: CRC-32 of the payload, seeded by key hash and kind
  *     link      4 bytes, little-endian: the hash of the key of the record before this one
  *     kind      1 byte: 0, the payload is the value; 1, it is the checksum of a long value
  *
