@@ -3,6 +3,7 @@
  */
 
 // long: it starts processes
+// time limit: 1800 s
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
