@@ -80,9 +80,9 @@ export const integrityMutants: readonly Mutant[] = [
   {
     name: 'chunks-are-a-difference',
     traps: [],
-    file: 'src/machine/snapshot/canonical-rows.ts',
-    from: "    if (row.kind === 'runs') yield* singleRuns(row);\n",
-    to: "    if (row.kind === 'runs') yield row;\n",
+    file: 'src/machine/streams/chunked-list.ts',
+    from: '    this.#tailAt = tailAt;\n',
+    to: '    this.#tailAt = tailAt + chunkItems;\n',
     killer: { file: 'machine/canonical-rows.test.ts', test: 'a machine that started over' },
     why: 'a member that began from a snapshot removes itself',
   },

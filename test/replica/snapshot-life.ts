@@ -25,11 +25,7 @@ export class ServerRun {
   #requestedAt: number;
 
   /** @param requestEvery a snapshot is requested after this many entries */
-  constructor(
-    requestEvery: number,
-    disk = new MemoryDisk(),
-    machine = new Machine(base),
-  ) {
+  constructor(requestEvery: number, disk = new MemoryDisk(), machine = new Machine(base)) {
     this.machine = machine;
     this.#requestEvery = requestEvery;
     this.#requestedAt = machine.appliedIndex;

@@ -238,7 +238,11 @@ test('a snapshot that went bad is not sent again: another one is written', () =>
   run.settle();
   run.snapshotter.want(() => {});
   run.settle();
-  assert.equal(run.fixture.log.events, ['snapshot written', 'snapshot skipped', 'snapshot written']);
+  assert.equal(run.fixture.log.events, [
+    'snapshot written',
+    'snapshot skipped',
+    'snapshot written',
+  ]);
 });
 
 test('a snapshot whose rows are no state is skipped', () => {

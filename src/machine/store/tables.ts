@@ -19,6 +19,8 @@ export const table = {
   leaseKeys: 'l',
   /** Long values of keys. */
   values: 'v',
+  /** The indexes of streams, the open records of groups, and delays. */
+  streams: 'x',
   /** The nodes of ZooKeeper's tree. */
   znodes: 'z',
   /** Their long data. */
