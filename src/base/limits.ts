@@ -69,9 +69,11 @@ export const groupsMax = 10_000;
 /** Most records that one command delivers to a consumer. */
 export const deliveredAtOnceMax = 1000;
 
-/** Most records that one lease holds, and that all leases hold together (about 12 MB of heap). A
- * consumer of the library holds at most twice `deliveredAtOnceMax`. */
+/** Most records that one lease holds. A consumer of the library holds at most twice
+ * `deliveredAtOnceMax`. */
 export const heldByLeaseMax = 5000;
+
+/** Most records that all leases hold together: about 12 MB of heap. */
 export const heldRecordsMax = 100_000;
 
 /** Most views in the reported state of a stream: the newest ones. */

@@ -148,7 +148,7 @@ test('a follow of a prefix fails if records that it has not read are trimmed', a
   assert.equal([found.items.length, found.code, late.code], [1, 'TRIMMED', 'TRIMMED']);
 });
 
-test('a follow ends with its stream, also if it was away while a new one took the name', async () => {
+test('a follow ends with its stream, also if a new one has taken the name meanwhile', async () => {
   const { clock, cluster, client } = started();
   await clock.until(client.append('old'));
   const { streamId } = await clock.until(client.read());

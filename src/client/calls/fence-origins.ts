@@ -20,8 +20,8 @@ interface Origin {
 export class FenceOrigins {
   readonly #origins = new Map<string, Origin>();
 
-  /** Adds the origin to the appends of an operation, unless they name a stream's id or bring another
-   * token: then the writer has taken over anew. */
+  /** Adds the origin to the appends of an operation, unless they name a stream's id or bring
+   * another token: then the writer has taken over anew. */
   tied<Op extends KeyOp>(op: Op): Op {
     if (this.#origins.size === 0) return op;
     if (op.op === 'txn') {

@@ -163,8 +163,8 @@ export abstract class StreamCalls extends Caller {
     ]);
   }
 
-  /** Deletes a stream with its records, consumer groups, views, fence and retention. Its follows and
-   * consumers fail with NOT_FOUND. Rejects with NOT_FOUND if it does not exist. */
+  /** Deletes a stream with its records, consumer groups, views, fence and retention. Its follows
+   * and consumers fail with NOT_FOUND. Rejects with NOT_FOUND if it does not exist. */
   deleteStream(stream: string, options?: CallOptions & SameStreamOptions): Promise<StreamDeleted> {
     return this.write(() => {
       const name = takes.deleteStream.stream(stream);

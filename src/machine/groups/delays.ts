@@ -1,7 +1,7 @@
 /**
  * The delays of records, as rows: those of an append, which belong to its stream, and those of a
- * retry, which belong to a group. A delay has a timer, ordered by its end, and a link to it, ordered
- * by owner and last record. A trim or a deletion removes timers through their links.
+ * retry, which belong to a group. A delay has a timer, ordered by its end, and a link to it,
+ * ordered by owner and last record. A trim or a deletion removes timers through their links.
  *
  * Invariant: a duration begins with a later time checkpoint, so no delay ends early.
  */

@@ -1,7 +1,7 @@
 /**
  * The position of one consumer group: a cursor, and the open records before it. A record before the
- * cursor that is not open is done for ever. The records that consumers hold are on the heap, because
- * they change most often, and are few. The others are rows.
+ * cursor that is not open is done for ever. The records that consumers hold are on the heap,
+ * because they change most often, and are few. The others are rows.
  *
  * Invariant: an open record is in one state: held by one lease, delayed, or ready.
  */
@@ -136,8 +136,8 @@ export class Group implements GroupName {
     return this.ready.size * openCost + this.delayed.size * (openCost + delayBytes(this));
   }
 
-  /** Includes trimmed records that the cursor has not passed yet. Delayed records that may have been
-   * trimmed count as waiting, so that a consumer comes and removes them. */
+  /** Includes trimmed records that the cursor has not passed yet. Delayed records that may have
+   * been trimmed count as waiting, so that a consumer comes and removes them. */
   state({ firstSeq, nextSeq }: StreamEnds): GroupState {
     const skipped = Math.max(0, firstSeq - this.nextSeq);
     const undelayed = Math.min(this.delayed.size, Math.max(0, firstSeq - this.delayed.first));

@@ -220,7 +220,7 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
       if (fault !== null) return fault;
     }
     if (this.#holders.hasLost(lease, { stream, group })) {
-      const message = `the group "${group}" was deleted while this lease held records: use a new lease`;
+      const message = `the group "${group}" was deleted while in use: take a new lease`;
       return { code: 'NOT_FOUND', message };
     }
     if (this.#find(command) !== undefined) return null;

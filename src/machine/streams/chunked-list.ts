@@ -106,8 +106,8 @@ export class ChunkedList {
   }
 
   /**
-   * Finds the first item that passes a test; `end`: none does. It reads few chunks if the item is in
-   * the tail, or close to the last one that was read.
+   * Finds the first item that passes a test; `end`: none does. It reads few chunks if the item is
+   * in the tail, or close to the last one that was read.
    * @param passes must also be true for all items after one that passes.
    * @param from where to begin. @default at the front
    */

@@ -1,9 +1,9 @@
 /**
- * The records of each key of one stream, as rows. Each append with a key has one row by that key and
- * its last sequence, and a link to it by that sequence alone, through which a trim finds it.
+ * The records of each key of one stream, as rows. Each append with a key has one row by that key
+ * and its last sequence, and a link to it by that sequence alone, through which a trim finds it.
  *
- * Invariant: no result depends on whether the rows of trimmed records are deleted yet, because every
- * query names the first kept record.
+ * Invariant: no result depends on whether the rows of trimmed records are deleted yet, because
+ * every query names the first kept record.
  */
 
 import { utf8Bytes } from '../../base/utf8.js';

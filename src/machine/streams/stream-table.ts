@@ -1,10 +1,11 @@
 /**
- * The rows of streams and consumer groups in the store. A key is the letter of the table, the number
- * of the stream or group that owns the row, the letter of a section, and a rest that the section
- * defines. Owners' numbers are never reused. So a trim or a deletion only has to declare a span of
- * rows garbage: no query reaches it any more, and later entries delete its rows in steps.
+ * The rows of streams and consumer groups in the store. A key is the letter of the table, the
+ * number of the stream or group that owns the row, the letter of a section, and a rest that the
+ * section defines. Owners' numbers are never reused. So a trim or a deletion only has to declare a
+ * span of rows garbage: no query reaches it any more, and later entries delete its rows in steps.
  *
- * Invariant: only log entries change rows, also those of garbage. So they are equal on all replicas.
+ * Invariant: only log entries change rows, also those of garbage. So they are equal on all
+ * replicas.
  */
 
 import type { RowReader, RowSpan } from '../../base/store.js';
@@ -75,7 +76,8 @@ export function keyOf(owner: number, of: Section, number: number): string {
   return prefixOf(owner, of) + numberKey(number);
 }
 
-/** The rows of such a section from a number on. @param end the first one after them. @default all */
+/** The rows of such a section from a number on. @param end the first one after them. @default
+ * all */
 export function spanOf(owner: number, of: Section, from: number, end?: number): RowSpan {
   const endKey = end === undefined ? withPrefix(prefixOf(owner, of)).end : keyOf(owner, of, end);
   return { from: keyOf(owner, of, from), end: endKey };

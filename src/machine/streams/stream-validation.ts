@@ -49,14 +49,15 @@ export function payloadBytes(records: readonly Uint8Array[]): number {
   return bytes;
 }
 
-/** Returns why a stream is not the one that existed at a log entry; null: it is, or none is given. */
+/** Returns why a stream is not the one that existed at a log entry; null: it is, or none is
+ * given. */
 export function validateSameStream(
   stream: { readonly id: Index } | null | undefined,
   name: string,
   existedAt: Index | undefined,
 ): ErrorInfo | null {
   if (existedAt === undefined || (stream != null && stream.id <= existedAt)) return null;
-  const message = `the stream "${name}" was deleted: discard its sequence numbers, views and fences`;
+  const message = `the stream "${name}" was deleted: discard its positions and fences`;
   return { code: 'NOT_FOUND', message };
 }
 

@@ -243,7 +243,8 @@ export class Stream {
   }
 
   /** Returns a copy with the same rows. Only one of the two may change from now on.
-   * @param reader a view of the rows at this moment, for a copy that is only read while they change */
+   * @param reader a view of the rows at this moment, for a copy that is only read while they
+   * change */
   copy(epoch: number, reader = this.#at.reader): Stream {
     const copy = new Stream(this, epoch, { ...this.#at, reader }, this.views.copy());
     copy.#take(this.#row());

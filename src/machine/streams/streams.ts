@@ -99,7 +99,8 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   readonly #inOrder: StreamTree = new sortedBTree.default(undefined, compareNames);
   /** Streams with an age limit: time alone may trim them. */
   readonly #aging = new sortedBTree.default<string, undefined>(undefined, compareNames);
-  /** The last one that a time checkpoint has trimmed, while others are left; empty: none is left. */
+  /** The last one that a time checkpoint has trimmed, while others are left; empty: none is
+   * left. */
   #agedName = '';
   readonly #timeCheckpoints = new TimeCheckpoints();
   /** Streams that have got records or were deleted since `takeChanged`. No part of the state. */

@@ -132,7 +132,9 @@ export class PrefixReader {
     this.#checkedIndex = Math.max(this.#checkedIndex, beganAt);
     const { forgotten } = deletedStreams;
     if (forgotten.index > this.#checkedIndex && forgotten.recordIndex >= this.#last.index) {
-      const message = `more than ${deletionsMax} streams were deleted since this position, perhaps with unread records: follow without a position`;
+      const message =
+        `more than ${deletionsMax} streams were deleted since this position, perhaps with ` +
+        'unread records: follow without a position';
       return { code: 'TRIMMED', message };
     }
     const deletions = deletedStreams.after(this.#checkedIndex, streamsPerTurn);

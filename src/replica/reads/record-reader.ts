@@ -63,8 +63,8 @@ export class RecordReader {
   }
 
   /** Reads records of a range, as many as exist and fit in one answer. A stream that does not exist
-   * has none. TRIMMED when the range begins at a trimmed record. NOT_FOUND when the stream is not the
-   * one that the range means, or is deleted before the read has found its records. */
+   * has none. TRIMMED when the range begins at a trimmed record. NOT_FOUND when the stream is not
+   * the one that the range means, or is deleted before the read has found its records. */
   read(stream: string, range: ReadRange, answer: (outcome: Outcome<RecordsRead>) => void): void {
     const error = validateSameStream(this.#source.machine.stream(stream), stream, range.existedAt);
     if (error !== null) return answer({ ok: false, error });
