@@ -43,7 +43,8 @@ const quotaMiB = sample(700, 4000);
 
 const flags = [
   ...['--memory-bytes-max', `${memoryMiB}MiB`, '--state-bytes-max', `${quotaMiB}MiB`],
-  ...['--catch-up-bytes', '0', '--stabilisation', '300', '--console', 'write'],
+  ...['--catch-up-bytes', '0', '--snapshot-entries', '100'],
+  ...['--stabilisation', '300', '--console', 'write'],
   // The test and three servers may share two cores. It is not about elections.
   ...['--election-timeout-min', '3s', '--election-timeout-max', '5s'],
 ];
