@@ -33,6 +33,7 @@ const right: Readonly<Record<string, unknown>> = {
   text: 'voters=5',
   amount: 1,
   group: 'g',
+  stream: 'log',
   handler: () => {},
   options: undefined,
 };
