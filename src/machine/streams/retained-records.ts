@@ -10,9 +10,11 @@ import sortedBTree from 'sorted-btree';
 import type { Index } from '../../raft/types.js';
 import type { EntryRange } from './retained-ranges.js';
 import type { Stream } from './stream.js';
+import type { Streams } from './streams.js';
 
-/** Lookups in the indexes of streams between two pauses: about a millisecond. */
-const lookupsAtOnce = 1000;
+/** Lookups in the indexes of streams between two pauses: about a millisecond, and some more if
+ * they need rows of the store. */
+const lookupsAtOnce = 200;
 
 /** Approximate bytes in the log for an entry besides its records and the name of their stream, and
  * for a record besides its payload. */
@@ -30,12 +32,16 @@ export interface RetainedEntry {
 export class RetainedRecords {
   /** The last entry that was applied when the view was taken. */
   readonly index: Index;
-  readonly #streams: { values(): Iterable<Stream> };
+  readonly #streams: ReturnType<Streams['view']>;
 
-  /** @param streams frozen ones. */
-  constructor(streams: { values(): Iterable<Stream> }, index: Index) {
+  constructor(streams: ReturnType<Streams['view']>, index: Index) {
     this.#streams = streams;
     this.index = index;
+  }
+
+  /** Closes its view of the store. It must not be read afterwards. Further calls have no effect. */
+  release(): void {
+    this.#streams.release();
   }
 
   /** Yields the entries of a range that hold kept records, in ascending order. Null is a pause. */

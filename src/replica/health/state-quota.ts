@@ -32,10 +32,6 @@ const farShare = 0.75;
  * are partly empty, and for a second copy while a snapshot arrives. */
 const diskShare = 1 / 3;
 
-/** How often streams are measured, milliseconds, and how many in one turn. */
-const roundMillis = 1000;
-const streamsAtOnce = 500;
-
 /** How large the state may become, bytes. */
 export interface StateBounds {
   /** The whole state: `state-bytes-max`. 0: no limit; null: a share of the disk. */
@@ -76,7 +72,6 @@ export class StateQuota {
   readonly #deps: StateQuotaDeps;
   readonly #weight: StateWeight;
   readonly #history: HistoryCompactor;
-  #roundAt = Number.NEGATIVE_INFINITY;
   /** Used share of the limit that is closest to full. */
   #share = 0;
   /** What the admitted commands that are not applied yet may add to the heap, bytes. */
@@ -131,9 +126,7 @@ export class StateQuota {
   /** Once a tick. */
   ticked(): void {
     if (this.#bounds === null) return;
-    const { clock, log, diskSpace } = this.#deps;
-    const now = clock.monotonicMillis();
-    if (now >= this.#roundAt && this.#weight.look(streamsAtOnce)) this.#roundAt = now + roundMillis;
+    const { log, diskSpace } = this.#deps;
     const { total, heap } = this.#measure();
     const freeBytes = diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
     this.#history.check(total, Math.min(this.#limits().total - total, freeBytes));

@@ -181,6 +181,7 @@ export class Backups {
     if (!this.#isOpen(backup)) return;
     this.#backups.delete(backup.key);
     backup.source?.close();
+    backup.wanted.release();
     for (const { answer } of backup.waiting.splice(0)) answer({ ok: false, error });
   }
 }

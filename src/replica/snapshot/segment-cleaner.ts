@@ -80,6 +80,8 @@ export class SegmentCleaner {
   /** When files may be tried again, by segment id; monotonic milliseconds. */
   readonly #retryAt = new Map<number, number>();
   #timer: Timer | null = null;
+  /** The records of the round in progress. */
+  #retained: RetainedRecords | null = null;
   /** A round is in progress, or the rest after it. */
   #isBusy = false;
   #isRoundDue = false;
@@ -101,6 +103,7 @@ export class SegmentCleaner {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#retained?.release();
   }
 
   get #now(): number {
@@ -113,8 +116,11 @@ export class SegmentCleaner {
     this.#isBusy = true;
     this.#isRoundDue = false;
     store.archive.survey((survey) => {
+      if (this.#isStopped) return;
       if (survey.files.length === 0 || isHeld()) return this.#rest(0);
+      this.#retained?.release();
       const retained = machine.retainedRecords();
+      this.#retained = retained;
       const beganAt = this.#now;
       this.#inSlices(retained.measure(survey.files), (measured) => {
         const sources = this.#plan(survey, measured);
@@ -240,6 +246,8 @@ export class SegmentCleaner {
   }
 
   #rest(millis: number): void {
+    this.#retained?.release();
+    this.#retained = null;
     this.#after(Math.max(restMillisMin, millis), () => {
       this.#isBusy = false;
       if (this.#isRoundDue) this.#round();

@@ -29,7 +29,7 @@ const lastingErrors: ReadonlySet<string> = new Set(['DAMAGED', 'EIO', 'ENOENT'])
 const warnEveryEntries = 1024;
 
 /** The entries that a transfer has to send. */
-export type WantedRecords = Pick<RetainedRecords, 'entries'>;
+export type WantedRecords = Pick<RetainedRecords, 'entries' | 'release'>;
 
 /** The sources of a transfer. */
 export interface TransferSources extends RetainedEntryDeps {
@@ -69,6 +69,11 @@ export class TransferReader {
     this.#source = source;
     this.#sources = sources;
     this.#wanted = wanted;
+  }
+
+  /** Releases the records to send. Call it when the transfer has ended. */
+  close(): void {
+    this.#wanted.release();
   }
 
   /** Reads about `bytesMax` bytes after `begin`. Do not call it at the end. */
