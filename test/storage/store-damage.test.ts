@@ -28,7 +28,9 @@ import {
   write,
 } from './store-fixture.js';
 
-const script = (name: string): string[] => ['--import', 'tsx', join(import.meta.dirname, name)];
+function script(name: string): string[] {
+  return ['--import', 'tsx', new URL(name, import.meta.url).pathname];
+}
 
 test('a kill leaves whole batches, and loses none that was done', async () => {
   const rng = new Rng(2);
