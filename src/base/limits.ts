@@ -24,15 +24,18 @@ export const keyAnswerBytesMax = commandBytesMax + 64 * 1024;
 /** Most operations and comparisons of a transaction in total, including nested ones. */
 export const txnOpsMax = 16_384;
 
-/** Most keys or znodes that one command may scan, in a store with `size` of them: a few passes over
+/** Most keys that one command may scan. They take about 0.2 s, during which no server answers. */
+export const scannedKeysMax = 100_000;
+
+/** Most znodes that one command may scan, in a tree with `size` of them: a few passes over
  * all. A million take about 60 ms, during which no server answers. */
 export function scannedMax(size: number): number {
   return Math.max(1_000_000, 4 * size);
 }
 
-/** The policy setting for the most memory that the history of keys takes, MiB. Above it, the oldest
+/** The policy setting for the most disk space that the history of keys takes, MiB. Above it, the oldest
  * part is compacted. */
-export const keyHistorySetting = { name: 'history-mib', initial: 64, least: 1, most: 1_000_000 };
+export const keyHistorySetting = { name: 'history-mib', initial: 512, least: 1, most: 1_000_000 };
 
 /** The policy setting for how long a container znode stays after it has lost its last child,
  * milliseconds. ZooKeeper looks for such nodes once a minute. A shorter time can stop Curator's

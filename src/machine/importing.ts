@@ -1,7 +1,7 @@
 /**
  * Builds a machine from the users, the leases and the changes of keys of another store, such as
  * etcd, or from ZooKeeper's tree. Every version keeps its numbers. The oldest history is compacted
- * while the changes arrive, so the memory that this takes is that of the result.
+ * while the changes arrive, so the space that this takes is that of the result.
  *
  * Invariant: whatever it is given, the result can be frozen and restored, or it throws
  * StateRowError.
@@ -33,6 +33,8 @@ export class MachineImporting {
   readonly #parts = MachineParts.of(base);
   /** The history is complete from this revision on. */
   #completeFrom = 0;
+  /** Leases that live keys have, and that were not added. */
+  readonly #missingLeases = new Set<LeaseId>();
 
   /** The memory of the keys and znodes so far. */
   get weight(): Weight {
@@ -62,7 +64,14 @@ export class MachineImporting {
 
   /** Adds the next change. A deletion has version 0. */
   change(pair: KeyValue & { readonly subRevision: number }): void {
-    const from = this.#parts.store.replay(byteText(pair.key), pair, pair.value);
+    const { store, leases } = this.#parts;
+    const key = byteText(pair.key);
+    const former = store.get(key)?.lease ?? 0;
+    const from = store.replay(key, pair, pair.value);
+    if (pair.lease !== 0 && !leases.exists(pair.lease)) this.#missingLeases.add(pair.lease);
+    const isUnused = this.#missingLeases.has(former) && store.leaseKeys.of(former).next().done;
+    if (isUnused) this.#missingLeases.delete(former);
+    while (store.sweep());
     this.#completeFrom = Math.max(this.#completeFrom, from);
   }
 
@@ -74,11 +83,9 @@ export class MachineImporting {
    */
   finish(revision: number, compacted: number, timeMillis: number, floor: number): Machine {
     const { store, leases, znodes } = this.#parts;
-    for (const entries of store.tree.leaves()) {
-      for (const { lease } of entries) {
-        // etcd keeps a key for ever if it has lost the lease.
-        if (lease !== 0 && !leases.exists(lease)) this.lease(lease, leaseTtlMillisMax);
-      }
+    for (const lease of this.#missingLeases) {
+      // etcd keeps a key for ever if it has lost the lease.
+      if (!leases.exists(lease)) this.lease(lease, leaseTtlMillisMax);
     }
     const gap = { after: revision, before: numbersBehind(revision, floor) };
     store.replayed(gap, Math.max(compacted, this.#completeFrom));

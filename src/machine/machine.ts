@@ -50,12 +50,11 @@ import type { Timed } from './deadlines.js';
 import { type Kind, kindOf, kinds } from './formats.js';
 import { Groups } from './groups/groups.js';
 import { Idempotency } from './idempotency/idempotency.js';
-import type { ChangeBook } from './keys/key-history.js';
-import type { FrozenKeys } from './keys/key-rows.js';
+import { FrozenKeys } from './keys/frozen-keys.js';
 import { KeyScan } from './keys/key-scan.js';
 import { KeyTransactions } from './keys/key-transaction.js';
 import { keyOpFault } from './keys/key-validation.js';
-import { KeyValues } from './keys/key-values.js';
+import { type KeyBook, KeyValues } from './keys/key-values.js';
 import { type LeaseBook, Leases } from './leases/leases.js';
 import { floorAt, numbersBehind } from './new-cluster.js';
 import { Sessions } from './sessions/sessions.js';
@@ -67,7 +66,7 @@ import type {
   Tombstone,
   TrimRow,
 } from './snapshot/state-rows.js';
-import type { FrozenPart, StatePart } from './state-part.js';
+import type { FreezeScope, FrozenPart, StatePart } from './state-part.js';
 import { StateWeight } from './state-weight.js';
 import { Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
@@ -125,7 +124,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     this.rows = rows;
     this.storedRows = new StoredRows(rows);
     this.leases = new Leases(this);
-    this.store = new KeyValues(this.leases, this.policy);
+    this.store = new KeyValues(this);
     this.keys = new KeyTransactions(this.store, this);
     this.streams = new Streams(this);
     this.groups = new Groups(this);
@@ -240,7 +239,7 @@ export class Machine {
    * @returns whether there is more to remove
    */
   sweep(): boolean {
-    return false;
+    return this.#all().some((part) => part.sweep?.() === true);
   }
 
   /** Applies an entry that changes nothing. @throws AssertionError as `apply` does. */
@@ -333,7 +332,7 @@ export class Machine {
     return new StateWeight(this.#all(), this.#parts.streams);
   }
 
-  /** Begins to read a range of keys. The caller must run the first step at once. */
+  /** Begins to read a range of keys. */
   scanKeys(op: RangeOp): KeyScan {
     return new KeyScan(this.#parts.store, op, keyAnswerBytesMax);
   }
@@ -349,14 +348,14 @@ export class Machine {
     return this.#parts.store.revision;
   }
 
-  /** The changes of keys, for watches, and their index, for the console. */
-  get keyChanges(): ChangeBook & Pick<KeyValues, 'tree'> {
+  /** The keys and their changes, read-only. */
+  get keyChanges(): KeyBook {
     return this.#parts.store;
   }
 
   /** Returns all versions of keys at this moment. The call itself is cheap. */
   freezeKeys(): FrozenKeys {
-    return this.#parts.store.freeze();
+    return new FrozenKeys(this.#parts.store);
   }
 
   /** The leases, read-only. */
@@ -381,7 +380,7 @@ export class Machine {
 
   /** Number of live keys. */
   get keyCount(): number {
-    return this.#parts.store.tree.live;
+    return this.#parts.store.totals.count;
   }
 
   /** Estimated bytes that old versions of keys take. */
@@ -448,12 +447,12 @@ export class Machine {
 
   /** Returns the present state, which can be read while more entries are applied: data shared with
    * the machine is copied before it changes. The call itself is cheap. */
-  freeze(): FrozenState {
+  freeze(scope: FreezeScope = 'all'): FrozenState {
     const { index: configurationIndex, configuration } = this.configuration();
     const index = this.#appliedIndex;
     const term = this.#appliedTerm;
     for (const part of this.#all()) part.flush?.();
-    const parts = this.#all().map((part) => part.freeze());
+    const parts = this.#all().map((part) => part.freeze(scope));
     return {
       base: { index, term, configuration, configurationIndex },
       timeMillis: this.#timeMillis,

@@ -19,6 +19,10 @@ export interface Weight {
   readonly heap: number;
 }
 
+/** Which rows of the store a frozen state contains. `replicated`: only those that are equal on
+ * servers with equal states. */
+export type FreezeScope = 'all' | 'replicated';
+
 /** The state of a part at one moment. */
 export interface FrozenPart {
   /** Creates the rows on demand. They stay the same, whatever is applied later. */
@@ -38,8 +42,10 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   /** Writes the rows of its tables whose changes it has collected in memory. It is called before
    * the rows are read as a whole, or taken as a batch. @default it writes rows at once */
   flush?(): void;
+  /** See `Machine.sweep`. @default it removes rows at once */
+  sweep?(): boolean;
   /** Returns the present state. The call itself is cheap. */
-  freeze(): FrozenPart;
+  freeze(scope: FreezeScope): FrozenPart;
   /**
    * Restores the next row; rows come in the order of their table. It keeps no view of the row's
    * bytes.

@@ -222,7 +222,7 @@ export abstract class KeyCalls extends StreamCalls {
   }
 
   async *#pages(first: RangeOp, how: Asking): AsyncGenerator<KeyValue, void, undefined> {
-    let op = first;
+    let op: RangeOp = { ...first, page: 'first' };
     let cluster: string | null = null;
     for (;;) {
       const page = await this.#range(op, how);

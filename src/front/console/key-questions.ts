@@ -7,8 +7,8 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { keyBytesMax } from '../../base/limits.js';
-import type { KeyVersion } from '../../machine/keys/key-version.js';
-import { storedValue } from '../../machine/keys/value-blocks.js';
+import type { KeyReader } from '../../machine/keys/key-reader.js';
+import { isLive, type KeyVersion } from '../../machine/keys/key-version.js';
 import type { Args } from './args.js';
 import { type Answers, type Context, charsOf, storedOf } from './context.js';
 import { leaseRow } from './lease-questions.js';
@@ -56,16 +56,11 @@ const lastChar = '\uffff';
 /** The key-value store. */
 const keySpace: Browsable = {
   folder: (context, prefix, from) => {
-    const { tree, revision } = storedOf(context).keyChanges;
+    const keys = storedOf(context).keyChanges;
     const rows: FolderRow[] = [];
     let next = from || prefix;
     for (;;) {
-      let first: KeyVersion | undefined;
-      const take = (version: KeyVersion): boolean => {
-        if (version.isLive) first = version;
-        return !version.isLive;
-      };
-      tree.ascend(next, take, revision);
+      const [first] = keysFrom(keys.reader, next);
       if (first === undefined || !first.key.startsWith(prefix)) return { rows, next: null };
       if (rows.length === rowsMax) return { rows, next };
       const { key, valueBytes } = first;
@@ -74,20 +69,24 @@ const keySpace: Browsable = {
       next = slash === -1 ? `${key}\0` : `${key.slice(0, slash)}0`;
       const below = key.slice(0, slash + 1);
       if (slash === -1) rows.push({ key, prefix: null, count: 0, bytes: valueBytes });
-      else rows.push({ key: null, prefix: below, count: tree.count(below, next), bytes: 0 });
+      else {
+        const { count } = keys.measure({ from: below, end: next });
+        rows.push({ key: null, prefix: below, count, bytes: 0 });
+      }
     }
   },
 
   key: (context, key) => {
     const all = versionsOf(context, key);
     const now = context.clock.wallMillis();
-    const versions = all.map(({ modRevision: revision, isLive, valueBytes }) => {
+    const versions = all.map(({ modRevision: revision, version, valueBytes }) => {
       const written = context.load.timeOf(revision, now);
-      return { revision, bytes: isLive ? valueBytes : null, written };
+      return { revision, bytes: version > 0 ? valueBytes : null, written };
     });
     const [newest, oldest] = [all[0], all.at(-1)];
     const hasOlder = oldest !== undefined && oldest.version !== 1;
-    if (newest?.isLive !== true) return { versions, hasOlder, lease: null, facts: [] };
+    if (newest === undefined || newest.version === 0)
+      return { versions, hasOlder, lease: null, facts: [] };
     const facts = [
       ['Revision', String(newest.modRevision)],
       ['Created in revision', String(newest.createRevision)],
@@ -98,37 +97,38 @@ const keySpace: Browsable = {
 
   value: (context, key, revision) => {
     const version = versionsOf(context, key).find(({ modRevision }) => modRevision === revision);
-    return version?.isLive === true ? storedValue(version) : null;
+    const { reader } = storedOf(context).keyChanges;
+    return version !== undefined && isLive(version) ? reader.valueOf(version) : null;
   },
 
   pair: (context, key) => {
-    const version = storedOf(context).keyChanges.tree.find(key);
-    if (version?.isLive !== true) return null;
-    return { key, value: charsOf(storedValue(version)), revision: version.modRevision };
+    const { reader } = storedOf(context).keyChanges;
+    const version = reader.get(key);
+    if (version === null) return null;
+    return { key, value: charsOf(reader.valueOf(version)), revision: version.modRevision };
   },
 
   placesOf: (prefix) => ({ from: prefix, end: prefix + lastChar, top: null }),
 
   walk: (context, from, take) => {
-    const { tree, revision } = storedOf(context).keyChanges;
-    const visit = (one: KeyVersion): boolean =>
-      !one.isLive || take(one.key, one.key, storedValue(one), one.modRevision);
-    tree.ascend(from, visit, revision);
+    const { reader } = storedOf(context).keyChanges;
+    for (const one of keysFrom(reader, from)) {
+      if (!take(one.key, one.key, reader.valueOf(one), one.modRevision)) return;
+    }
   },
 };
 
+function* keysFrom(reader: KeyReader, from: string): Generator<KeyVersion> {
+  for (const version of reader.list({ from, end: null })) if (version !== null) yield version;
+}
+
 /** The versions of a key that are not compacted, the newest first. */
 function versionsOf(context: Context, key: string): readonly KeyVersion[] {
-  const { tree, compactedRevision } = storedOf(context).keyChanges;
+  const { reader, history, compactedRevision } = storedOf(context).keyChanges;
   const versions: KeyVersion[] = [];
-  for (
-    let at = tree.find(key) ?? null;
-    at !== null && versions.length < rowsMax;
-    at = at.previous
-  ) {
-    const isLast = at.modRevision <= compactedRevision;
-    if (at.isLive || !isLast) versions.push(at);
-    if (isLast) break;
+  for (const version of reader.versionsOf(key, history.positionOf(compactedRevision + 1))) {
+    const isKept = version.version > 0 || version.modRevision > compactedRevision;
+    if (isKept && versions.push(version) === rowsMax) break;
   }
   return versions;
 }

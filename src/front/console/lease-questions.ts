@@ -5,8 +5,6 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
-import type { KeyVersion } from '../../machine/keys/key-version.js';
-import { storedValue } from '../../machine/keys/value-blocks.js';
 import { type Answers, type Context, charsOf, storedOf } from './context.js';
 import type { LeaseRow, LockRow } from './messages.js';
 import { Slices } from './slices.js';
@@ -15,7 +13,7 @@ import { Slices } from './slices.js';
 const leasesListedMax = 100;
 const keysListedMax = 3;
 
-/** Most leases and keys that are searched for queues. It takes about 30 ms. */
+/** Most leases and keys that are searched for queues. Long keys count as several. */
 const searchedMax = 100_000;
 
 /** Most queues in an answer, and most places that are shown of each. */
@@ -92,7 +90,7 @@ async function findQueues(context: Context, slices: Slices) {
       const suffix = `/${lease.toString(16)}`;
       for (const key of storedOf(context).leases.state(lease)?.keys ?? []) {
         addPlace(queues, key, suffix);
-        left -= 1;
+        left -= 1 + (key.length >>> 8);
         if (left <= 0) break;
         if (slices.did()) await slices.pause();
       }
@@ -114,15 +112,14 @@ function addPlace(queues: Map<string, Queue>, key: string, suffix: string): void
 }
 
 function lockRow(context: Context, { keys, ...queue }: Queue): LockRow {
-  const { tree } = storedOf(context).keyChanges;
+  const { reader } = storedOf(context).keyChanges;
   const now = context.clock.wallMillis();
   const all = keys
-    .map((key) => tree.find(key))
-    .filter((version): version is KeyVersion => version?.isLive === true)
+    .flatMap((key) => reader.get(key) ?? [])
     .sort((a, b) => a.createRevision - b.createRevision);
   const places = all.slice(0, placesMax).map((version) => ({
     key: version.key,
-    value: charsOf(storedValue(version).subarray(0, 200)),
+    value: charsOf(reader.valueOf(version).subarray(0, 200)),
     lease: formatLeaseId(version.lease),
     since: context.load.timeOf(version.createRevision, now),
   }));

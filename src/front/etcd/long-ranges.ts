@@ -2,7 +2,8 @@
  * Answers ranges that do not fit one read of the store. etcd sends them in one response, however
  * large. Each turn of the event loop reads and encodes one page, so that heartbeats continue.
  *
- * Invariant: all pages show the same revision. Only one response is put together at a time.
+ * Invariant: all pages show the same revision, even if it is compacted meanwhile. Only one response
+ * is put together at a time.
  */
 
 import { assert } from '../../base/assert.js';
@@ -30,6 +31,8 @@ interface LongRange {
   /** The keys that are not read yet, at a fixed revision. */
   rest: RangeOp;
   bytes: number;
+  /** Ends the hold on that revision. */
+  readonly release: () => void;
 }
 
 /** See the head of the file. */
@@ -41,16 +44,17 @@ export class LongRanges {
     this.#context = context;
   }
 
-  /** @param op sorted by key, and with a revision */
+  /** @param op sorted by key, and with a revision that was read in this turn */
   answer(op: RangeOp, call: LongRange['call'], summary: LongRange['summary']): void {
-    this.#ranges.push({ call, summary, rest: op, bytes: 0 });
+    const release = this.#context.state.keyChanges.hold(op.revision);
+    this.#ranges.push({ call, summary, rest: { ...op, page: 'next' }, bytes: 0, release });
     if (this.#ranges.length === 1) this.#readPage();
   }
 
   #readPage(): void {
     const range = this.#ranges.at(0) as LongRange;
     const next = (isDone: boolean): void => {
-      if (isDone) this.#ranges.shift();
+      if (isDone) this.#ranges.shift()?.release();
       if (this.#ranges.length > 0) this.#context.clock.afterTurn(() => this.#readPage());
     };
     if (range.call.isOver) return next(true);

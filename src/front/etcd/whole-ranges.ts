@@ -28,7 +28,7 @@ export function isCutShort(op: KeyOp, result: KeyResult): boolean {
 
 /**
  * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too
- * large even so, or if its revision was compacted meanwhile.
+ * large even so.
  * @param revision the store's after the operation
  */
 export function withWholeRanges<Result extends KeyResult>(
@@ -56,18 +56,22 @@ export function withWholeRanges<Result extends KeyResult>(
       ? { ...found, results: found.results.map(completed) }
       : (whole.get(found) ?? found);
   const left = { keysMax, bytesMax };
+  const oldest = Math.min(...cut.map(({ range }) => range.revision || before));
+  const release = replica.state?.keyChanges.hold(oldest);
+  const finish = (): void => {
+    release?.();
+    done(completed(result) as Result);
+  };
   const readNext = (): void => {
     const next = cut[whole.size];
-    if (next === undefined) return done(completed(result) as Result);
+    if (next === undefined) return finish();
     const { range, found } = next;
     const local = { ...left, changes: range.revision === 0 ? next.changes : 0 };
     replica.readKeys(
-      { ...range, revision: range.revision || before, local },
+      { ...range, revision: range.revision || before, local, page: 'next' },
       'stale',
       (outcome) => {
-        if (!outcome.ok || isCutShort(range, outcome.value.result)) {
-          return done(completed(result) as Result);
-        }
+        if (!outcome.ok || isCutShort(range, outcome.value.result)) return finish();
         const again = outcome.value.result;
         assert(again.kind === 'range', 'a range has a result of its kind');
         whole.set(found, again);

@@ -4,6 +4,7 @@
 
 import { assert } from '../../base/assert.js';
 import { QuorateError } from '../../base/errors.js';
+import { keysAnsweredMax } from '../../base/limits.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
 import type { ValueOf, Writable } from '../../grpc/protobuf.js';
@@ -41,8 +42,8 @@ import * as messages from './messages.js';
 
 type WatchResponse = Writable<typeof messages.WatchResponse.fields>;
 
-/** No more keys are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
-const pageBytesMax = 1024 * 1024;
+/** The limits of an answer with more than one key. gRPC's clients accept 4 MiB by default. */
+const pageLimits = { keysMax: keysAnsweredMax, bytesMax: 1024 * 1024, changes: 0 };
 
 /** The methods by their names. @param valueBytesMax the largest value */
 export function keyMethods(backend: Backend, valueBytesMax: number): Service {
@@ -50,11 +51,12 @@ export function keyMethods(backend: Backend, valueBytesMax: number): Service {
   return {
     Get: unary(messages.GetRequest, messages.GetResponse, (request, call) => {
       const { limit, revision, stale } = request;
-      const op = { ...wholeRange(rangeAfter(rangeOf(request), request.after)), limit, revision };
+      const range = wholeRange(rangeAfter(rangeOf(request), request.after));
+      const page = request.after.length > 0 && revision > 0 ? 'next' : 'first';
+      const op = { ...range, limit, revision, page, local: pageLimits } as const;
       const answer = orFail(call, ({ revision: newest, result }: KeysRead) => {
         assert(result.kind === 'range', 'a range has a result of its kind');
-        const keys = firstPage(result.keys);
-        const more = result.more || keys.length < result.keys.length;
+        const { keys, more } = result;
         call.reply({ keys: keys.map(keyValueOf), more, revision: revision || newest });
       });
       replica.readKeys(op, stale ? 'stale' : 'linearizable', answer);
@@ -116,15 +118,6 @@ function rangeAfter(range: KeyRange, after: Uint8Array): KeyRange {
   if (range.end === null || !isWithin) throw badRequest('after must begin with the prefix');
   const key = keyAfter(after);
   return key === null ? { key: after, end: after } : { key, end: range.end };
-}
-
-function firstPage(keys: readonly KeyValue[]): readonly KeyValue[] {
-  let bytes = 0;
-  const last = keys.findIndex(({ key, value }) => {
-    bytes += key.length + value.length;
-    return bytes >= pageBytesMax;
-  });
-  return last < 0 ? keys : keys.slice(0, last + 1);
 }
 
 function keyValueOf(stored: KeyValue): Writable<typeof messages.KeyValue.fields> {

@@ -16,7 +16,9 @@ export interface Sized {
   /** Bytes; 0: it does not exist. */
   sizeOf(name: string): number;
   /** Passes each name in these spans to `take` once, and perhaps others. */
-  each(spans: readonly KeySpan[], take: (name: string, bytes: number) => void): void;
+  each?(spans: readonly KeySpan[], take: (name: string, bytes: number) => void): void;
+  /** The total of a span. It is used instead of `each`. */
+  measure?(span: KeySpan): number;
 }
 
 interface Total {
@@ -54,8 +56,13 @@ export class SpanTotals {
     }
   }
 
-  /** Must be called before the size of a name changes. */
-  readonly touch = (name: string): void => {
+  /** Must be called before the size of a name changes. @param name null: any number of them */
+  readonly touch = (name: string | null): void => {
+    if (name === null) {
+      for (const total of this.#totals.values())
+        Object.assign(total, { bytes: 0, isMeasured: false });
+      return;
+    }
     if (this.#touched.has(name) || this.#totalsOf(name).length === 0) return;
     this.#touched.set(name, this.#sized.sizeOf(name));
   };
@@ -74,14 +81,16 @@ export class SpanTotals {
   of(span: KeySpan): number {
     this.settle();
     const total = this.#totals.get(idOf(span)) as Total;
-    if (!total.isMeasured) this.#measure();
+    if (total.isMeasured) return total.bytes;
+    if (this.#sized.measure === undefined) this.#measure();
+    else Object.assign(total, { bytes: this.#sized.measure(span), isMeasured: true });
     return total.bytes;
   }
 
   /** Measures all new spans in one pass. */
   #measure(): void {
     const fresh = [...this.#totals.values()].filter(({ isMeasured }) => !isMeasured);
-    this.#sized.each(new SpanSet(fresh.map(({ span }) => span)).spans, (name, bytes) => {
+    this.#sized.each?.(new SpanSet(fresh.map(({ span }) => span)).spans, (name, bytes) => {
       for (const total of this.#totalsOf(name)) if (!total.isMeasured) total.bytes += bytes;
     });
     for (const total of fresh) total.isMeasured = true;

@@ -12,8 +12,10 @@ import { type AuthState, root, type User } from '../commands/auth-commands.js';
 import { byteText } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
-import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
+import { storedBytesOf } from '../keys/key-sections.js';
+import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
+import { bytesOf } from '../keys/key-version.js';
 import type { Streams } from '../streams/streams.js';
 import type { Znode } from '../znodes/znode-tree.js';
 import type { Znodes } from '../znodes/znodes.js';
@@ -114,19 +116,13 @@ function writable({ roles }: AuthState, user: User): readonly (readonly [Space, 
 }
 
 function keysOf({ store }: Parts): Sized {
-  const sizeOf = (version: ReturnType<KeyValues['get']>): number =>
-    version?.isLive ? version.key.length + version.valueBytes : 0;
   return {
     textOf: (key) => key,
-    sizeOf: (key) => sizeOf(store.get(key)),
-    each: (spans, take) => {
-      for (const span of spans) {
-        store.tree.ascend(span.from, (version) => {
-          take(version.key, isWithin(version.key, span) ? sizeOf(version) : 0);
-          return isWithin(version.key, span);
-        });
-      }
+    sizeOf: (key) => {
+      const version = store.get(key);
+      return version === null ? 0 : storedBytesOf({ count: 1, bytes: bytesOf(version) });
     },
+    measure: (span) => storedBytesOf(store.measure(span)),
   };
 }
 

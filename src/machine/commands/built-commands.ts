@@ -165,9 +165,9 @@ export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null 
     const message = 'keys that are not sorted by key must fit one reply: give a limit';
     throw new QuorateError('TOO_LARGE', message);
   }
-  if (op.descending) return { ...op, limit, end: last };
+  if (op.descending) return { ...op, limit, end: last, page: 'next' };
   const next = keyAfter(last);
-  return next === null ? null : { ...op, limit, key: next };
+  return next === null ? null : { ...op, limit, key: next, page: 'next' };
 }
 
 /** The first possible key after `key`; null if there is none. */

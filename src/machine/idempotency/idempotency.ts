@@ -30,7 +30,6 @@ interface UsedKey extends Deadline<string> {
 interface IdempotencyParts {
   readonly keys: {
     write(meta: ApplyMeta, op: WriteOp): Reply;
-    prepare(op: WriteOp, isAdmitted: () => boolean): Iterator<void> | null;
   };
 }
 
@@ -65,10 +64,6 @@ export class Idempotency implements Timed, StatePart<WriteOnce, IdempotencyRow> 
   isNew(command: WriteOnce, user?: string): boolean {
     const id = idOf(command, user);
     return id !== null && this.deadlines.get(id) === undefined;
-  }
-
-  prepare({ write }: WriteOnce, isAdmitted: () => boolean): Iterator<void> | null {
-    return this.#parts.keys.prepare(write, isAdmitted);
   }
 
   get weight(): Weight {

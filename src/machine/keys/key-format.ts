@@ -6,7 +6,6 @@
 
 import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
 import type { ByteReader } from '../../wire/bytes/byte-reader.js';
-import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import {
   bytes,
   type Fields,
@@ -52,7 +51,7 @@ import type {
 } from '../commands/key-commands.js';
 import { leavesOf, putsTogetherMax } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
-import { type KeyRow, valuePartBytesMax } from '../snapshot/state-rows.js';
+import type { KeyRow } from '../snapshot/state-rows.js';
 
 const key = bytes(commandBytesMax, 'key');
 const value = bytes(commandBytesMax, 'value');
@@ -111,7 +110,15 @@ const put: Format<Omit<PutOp, 'op'>> = {
 
 const sorts: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 const sortBy = word(sorts);
-const questionFlag = { hasEnd: 1, descending: 2, keysOnly: 4, countOnly: 8, bounds: 16 } as const;
+const questionFlag = {
+  hasEnd: 1,
+  descending: 2,
+  keysOnly: 4,
+  countOnly: 8,
+  bounds: 16,
+  page: 32,
+} as const;
+const page = word(['first', 'next'] as const);
 
 const question: Format<Omit<RangeOp, 'op'>> = {
   write: (writer, op) => {
@@ -122,7 +129,8 @@ const question: Format<Omit<RangeOp, 'op'>> = {
         (op.descending ? questionFlag.descending : 0) |
         (op.keysOnly ? questionFlag.keysOnly : 0) |
         (op.countOnly ? questionFlag.countOnly : 0) |
-        (hasBounds ? questionFlag.bounds : 0),
+        (hasBounds ? questionFlag.bounds : 0) |
+        (op.page === undefined ? 0 : questionFlag.page),
     );
     sortBy.write(writer, op.sortBy);
     key.write(writer, op.key);
@@ -130,9 +138,10 @@ const question: Format<Omit<RangeOp, 'op'>> = {
     writer.u64(op.revision);
     writer.u64(op.limit);
     if (hasBounds) for (const bound of bounds) writer.u64(bound);
+    if (op.page !== undefined) page.write(writer, op.page);
   },
   read: (reader) => {
-    const flags = readFlags(reader, questionFlag.bounds);
+    const flags = readFlags(reader, questionFlag.page);
     const hasBounds = isSet(flags, questionFlag.bounds);
     const readBound = (): number => (hasBounds ? reader.u64() : 0);
     const op = {
@@ -152,7 +161,7 @@ const question: Format<Omit<RangeOp, 'op'>> = {
     if (hasBounds && boundsOf(op).every((bound) => bound === 0)) {
       throw new WireError('bounds that bound nothing');
     }
-    return op;
+    return isSet(flags, questionFlag.page) ? { ...op, page: page.read(reader) } : op;
   },
 };
 
@@ -415,36 +424,6 @@ const replies: Variants<KeyReply, 'kind'> = {
 
 // ---- rows of a snapshot ----
 
-const part = bytes(valuePartBytesMax, 'value part');
-
-type VersionRow = Extract<KeyRow, { readonly kind: 'keyVersion' }>;
-
-/** Written by hand for speed: there may be millions. */
-const keyVersion: Format<Omit<VersionRow, 'kind'>> = {
-  write: (writer: ByteWriter, row) => {
-    writer.bytes(row.key, keyBytesMax, 'key');
-    writer.u64(row.createRevision);
-    writer.u64(row.modRevision);
-    writer.u64(row.version);
-    writer.i64(row.lease);
-    writer.u32(row.subRevision);
-    writer.u32(row.valueBytes);
-    part.write(writer, row.part);
-  },
-  read: (reader) => {
-    return {
-      key: reader.bytes(keyBytesMax, 'key'),
-      createRevision: reader.u64(),
-      modRevision: reader.u64(),
-      version: reader.u64(),
-      lease: reader.i64(),
-      subRevision: reader.u32(),
-      valueBytes: reader.u32(),
-      part: part.read(reader),
-    };
-  },
-};
-
 const rows: RowFormats<KeyRow> = {
   keys: {
     code: 13,
@@ -452,8 +431,6 @@ const rows: RowFormats<KeyRow> = {
     body: record({ revision: u64, compactedRevision: u64, live: u64, changes: u64 }),
   },
   revisionGap: { code: 15, body: record({ after: u64, before: u64 }) },
-  keyVersion: { code: 14, body: keyVersion },
-  valuePart: { code: 6, place: 'among', body: record({ part }) },
 };
 
 /** See the head of the file. */

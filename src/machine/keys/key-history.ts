@@ -1,184 +1,333 @@
 /**
- * All changes of the key-value store since the last compaction, in order: for watches, reads of the
- * past and snapshots. It also calculates the memory that a part of the history takes. This depends
- * only on its content, so that all replicas compact at the same point.
+ * The changes of the key-value store, in order: for watches and reads of the past. They are stored
+ * in blocks, in the table `history`, by the position of their first change. The table `historyIndex`
+ * says where each block begins, and is also in memory.
+ *
+ * The cost of a change estimates the space that it keeps in use until it is compacted. It depends
+ * only on the log, so that all replicas compact at the same point. The borders of blocks do not.
  */
 
-import type { RevisionGap } from '../snapshot/state-rows.js';
-import type { KeyVersion } from './key-version.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { Queue } from '../../base/queue.js';
+import { StoreDamageError } from '../../base/store.js';
+import { ByteReader } from '../../wire/bytes/byte-reader.js';
+import { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { type ByteText, byteText } from '../commands/byte-text.js';
+import { type Rows, rowsIn } from '../store/rows.js';
+import { numberInKey, numberKey, table, withPrefix } from '../store/tables.js';
+import { liveOf, type StoredVersion } from './key-index.js';
+import type { KeyTotals } from './key-sections.js';
+import type { KeySpan } from './key-span.js';
+import { type KeyVersion, readVersion, writeVersion } from './key-version.js';
+import { RecentlyUsed } from './recently-used.js';
 
-/** A change: the new version, and the one before it; null: there was none. */
+/** The cost of a change without its key and values, bytes. */
+const changeCost = 64;
+
+/** Estimated bytes in V8 of the start of a block. */
+const startCost = 80;
+
+/** So many decoded blocks stay in memory. */
+const cachedBlocks = 16;
+
+/** A change of one key. */
 export interface KeyChange {
   readonly now: KeyVersion;
-  readonly before: KeyVersion | null;
+  /** The version before it, which may be a deletion; null: this server knew none. */
+  readonly previous: StoredVersion | null;
 }
 
-/** The changes of a store, for watches. */
-export interface ChangeBook {
-  /** The current revision of the store. */
+/** A deletion of many keys. It takes one position for each, in the order of the keys. */
+export interface LargeDeletion extends Readonly<KeyTotals> {
+  /** Those of its first key. */
+  readonly position: number;
+  readonly modRevision: number;
+  readonly subRevision: number;
+  /** It contains all deleted keys. */
+  readonly span: KeySpan;
+  /** Not 0: only the keys of this lease were deleted. */
+  readonly lease: LeaseId;
+}
+
+/** An item of the history. */
+export type HistoryEntry = KeyChange | LargeDeletion;
+
+/** Where a block begins: the position and revision of its first change, and the cost of all earlier
+ * changes. */
+interface BlockStart {
+  readonly position: number;
   readonly revision: number;
-  /** The revision of the last compaction. Some older changes may still be in memory. */
-  readonly compactedRevision: number;
-  /** The revision at which this store became that of another cluster, since this server started.
-   * The revisions that were skipped before it have no changes. 0: this did not happen. */
-  readonly beganAnewAt: number;
-  /** The revisions that an import skipped; null: none. */
-  readonly gap: RevisionGap | null;
-  /** All changes in memory. Later writes may appear in it. */
-  readonly history: HistoryView;
-  /** Keeps changes from this revision on in memory, even compacted ones, until the next call. It
-   * does not affect replicated results. */
-  keepFrom(revision: number): void;
+  readonly cost: number;
 }
 
-const chunkLength = 1024;
-
-/** Estimated bytes in V8 of a change without its new version, and of a version without its
- * value. */
-const changeCost = 24;
-const versionCost = 104;
-
-interface Chunk {
-  readonly now: KeyVersion[];
-  readonly before: (KeyVersion | null)[];
-  /** Total cost of all changes ever added, up to and including each one. */
-  readonly costs: Float64Array;
+/** The entries of a block, and for each the cost of all changes up to and including it. */
+interface Block {
+  readonly entries: HistoryEntry[];
+  readonly costs: number[];
 }
 
-/** The changes at one moment. Later ones are not in it; dropped ones stay in it. */
-export class HistoryView {
-  readonly #chunks: readonly Chunk[];
-  readonly #start: number;
-  readonly #end: number;
-
-  constructor(chunks: readonly Chunk[], start: number, end: number) {
-    this.#chunks = chunks;
-    this.#start = start;
-    this.#end = end;
-  }
-
-  /** Number of changes. */
-  get length(): number {
-    return this.#end - this.#start;
-  }
-
-  /** Returns the change at a position, from 0. */
-  at(place: number): KeyChange {
-    const at = this.#start + place;
-    const chunk = this.#chunks[Math.floor(at / chunkLength)] as Chunk;
-    const within = at % chunkLength;
-    return {
-      now: chunk.now[within] as KeyVersion,
-      before: chunk.before[within] as KeyVersion | null,
-    };
-  }
-
-  /** Position of the first change at or after a revision; `length` when there is none. */
-  placeOf(revision: number): number {
-    return firstPlace(this.length, (place) => this.at(place).now.modRevision >= revision);
-  }
-}
-
-/** The changes of a store, with their cost. */
+/** The history of one store. */
 export class KeyHistory {
-  readonly #chunks: Chunk[] = [];
-  /** Positions of the first change and after the last, counted from the first chunk's start. */
-  #start = 0;
-  #end = 0;
-  /** Bytes of all changes ever added, of those that were dropped, and of those that were
-   * compacted. */
+  readonly #rows: Rows;
+  readonly #blockBytes: number;
+  /** The last block is still open. It is never removed. */
+  readonly #starts = new Queue<BlockStart>();
+  #open: Block = { entries: [], costs: [] };
+  /** The open block as it is stored, and how much of that its row has. */
+  readonly #writer = new ByteWriter(64 * 1024, 256);
+  #writtenBytes = 0;
+  readonly #decoded = new RecentlyUsed<Block>(cachedBlocks);
+  #end = 1;
   #cost = 0;
-  #droppedCost = 0;
-  #forgottenCost = 0;
 
-  /** Bytes of the changes that are not compacted. */
+  /** @param blockBytes a block is closed when it has this size */
+  constructor(rows: Rows, blockBytes: number) {
+    this.#rows = rows;
+    this.#blockBytes = blockBytes;
+  }
+
+  /** The position of the oldest change that is still stored. */
+  get start(): number {
+    return this.#starts.at(0)?.position ?? this.#end;
+  }
+
+  /** The position that the next change will get. */
+  get end(): number {
+    return this.#end;
+  }
+
+  /** The cost of all changes that were ever added, bytes. */
   get cost(): number {
-    return this.#cost - this.#forgottenCost;
+    return this.#cost;
   }
 
-  /** Adds the newest change. */
-  push(now: KeyVersion, before: KeyVersion | null): void {
-    const within = this.#end % chunkLength;
-    if (within === 0) {
-      this.#chunks.push({ now: [], before: [], costs: new Float64Array(chunkLength) });
-    }
-    const chunk = this.#chunks[this.#chunks.length - 1] as Chunk;
-    this.#cost += changeCost;
-    if (before?.isLive === true) this.#cost += versionCost + before.valueBytes;
-    // The versions of a key share its name, which counts as live until the key is deleted.
-    if (!now.isLive) this.#cost += now.key.length;
-    chunk.now.push(now);
-    chunk.before.push(before);
-    chunk.costs[within] = this.#cost;
-    this.#end += 1;
+  /** Estimated memory of the index, bytes. */
+  get heapBytes(): number {
+    return this.#starts.length * startCost;
   }
 
-  /** Returns a history with the same changes. Changes of one do not affect the other. */
-  copy(): KeyHistory {
-    const copy = new KeyHistory();
-    for (const full of this.#chunks.slice(0, -1)) copy.#chunks.push(full);
-    for (const { now, before, costs } of this.#chunks.slice(-1)) {
-      copy.#chunks.push({ now: now.slice(), before: before.slice(), costs: costs.slice() });
-    }
-    [copy.#start, copy.#end, copy.#cost] = [this.#start, this.#end, this.#cost];
-    [copy.#droppedCost, copy.#forgottenCost] = [this.#droppedCost, this.#forgottenCost];
-    return copy;
+  /** Adds the newest entry. Its position must be `end`. */
+  push(entry: HistoryEntry): void {
+    if (this.#starts.length === 0 || this.#writer.length >= this.#blockBytes) this.#begin(entry);
+    writeEntry(this.#writer, entry);
+    this.#end += countOf(entry);
+    this.#cost += costOf(entry);
+    this.#open.entries.push(entry);
+    this.#open.costs.push(this.#cost);
   }
 
-  /** Returns a cheap view of the changes. A `frozen` one stays valid after later changes. */
-  view(frozen = false): HistoryView {
-    return new HistoryView(frozen ? this.#chunks.slice() : this.#chunks, this.#start, this.#end);
+  /** The entry that contains a position, from `start` up to `end`. */
+  entryAt(position: number): HistoryEntry {
+    return this.#first(
+      (start) => start.position > position,
+      (entry) => endOf(entry) > position,
+    ).entry as HistoryEntry;
   }
 
-  /** Excludes the changes up to a revision from the cost. */
-  forget(revision: number): void {
-    this.#forgottenCost = this.#costBefore(this.view().placeOf(revision + 1));
+  /** The position of the first change at or after a revision; `end` when there is none. */
+  positionOf(revision: number): number {
+    const { entry } = this.#from(revision);
+    return entry === null ? this.#end : originOf(entry).position;
+  }
+
+  /** The cost of all changes before a revision, bytes. */
+  costBefore(revision: number): number {
+    return this.#from(revision).costBefore;
   }
 
   /** Returns the first revision to compact, with all before it, so that the rest costs at most
-   * `costMax` bytes. There must be changes. */
-  revisionToForget(costMax: number): number {
-    const view = this.view();
-    const isEnough = (place: number): boolean =>
-      this.#cost - this.#costBefore(place + 1) <= costMax;
-    return view.at(firstPlace(view.length - 1, isEnough)).now.modRevision;
+   * `costMax` bytes. All changes together must cost more. */
+  revisionToCompact(costMax: number): number {
+    const least = this.#cost - costMax;
+    const { entry } = this.#first(
+      (start) => start.cost >= least,
+      (_, cost) => cost >= least,
+    );
+    return originOf(entry as HistoryEntry).modRevision;
   }
 
-  /** Drops the oldest change. */
-  shift(): void {
-    this.#droppedCost = this.#costBefore(1);
-    this.#start += 1;
-    if (this.#start < chunkLength) return;
-    this.#chunks.shift();
-    this.#start = 0;
-    this.#end -= chunkLength;
+  /** Removes the blocks that end at or before a position. */
+  removeBefore(position: number): void {
+    while ((this.#starts.at(1)?.position ?? Number.POSITIVE_INFINITY) <= position) {
+      const first = numberKey((this.#starts.shift() as BlockStart).position);
+      this.#rows.delete(table.history + first);
+      this.#rows.delete(table.historyIndex + first);
+    }
   }
 
-  /** Total cost of all changes ever added before a position. */
-  #costBefore(place: number): number {
-    if (place === 0) return this.#droppedCost;
-    const at = this.#start + place - 1;
-    const chunk = this.#chunks[Math.floor(at / chunkLength)] as Chunk;
-    return chunk.costs[at % chunkLength] as number;
+  /** Writes the row of the open block. */
+  flush(): void {
+    const start = this.#starts.at(this.#starts.length - 1);
+    if (start === undefined || this.#writtenBytes === this.#writer.length) return;
+    this.#writtenBytes = this.#writer.length;
+    this.#rows.put(table.history + numberKey(start.position), this.#writer.unfinished());
+  }
+
+  /** Reads the index and the open block from their rows. */
+  load(): void {
+    for (const [key, row] of rowsIn(this.#rows, withPrefix(table.historyIndex))) {
+      const reader = new ByteReader(row);
+      const position = numberInKey(key, 1);
+      this.#starts.push({ position, revision: reader.varint(), cost: reader.varint() });
+    }
+    const last = this.#starts.at(this.#starts.length - 1);
+    if (last === undefined) return;
+    const row = this.#rowOf(last);
+    this.#writer.raw(row);
+    this.#writtenBytes = row.length;
+    this.#open = decodeBlock(row, last);
+    this.#end = endOf(this.#open.entries.at(-1) as HistoryEntry);
+    this.#cost = this.#open.costs.at(-1) as number;
+  }
+
+  /** Closes the open block, and begins one for this entry. */
+  #begin(entry: HistoryEntry): void {
+    this.flush();
+    this.#writer.finish();
+    this.#writtenBytes = 0;
+    this.#open = { entries: [], costs: [] };
+    const start = { position: this.#end, revision: originOf(entry).modRevision, cost: this.#cost };
+    this.#starts.push(start);
+    const writer = new ByteWriter(16);
+    writer.varint(start.revision);
+    writer.varint(start.cost);
+    this.#rows.put(table.historyIndex + numberKey(start.position), writer.finish());
+  }
+
+  #from(revision: number) {
+    return this.#first(
+      (start) => start.revision >= revision,
+      (entry) => originOf(entry).modRevision >= revision,
+    );
+  }
+
+  /**
+   * Finds the first entry that is wanted, and the cost of all before it. All later entries must be
+   * wanted too.
+   * @param isLate whether the wanted entry is at the start of this block, or before it
+   */
+  #first(
+    isLate: (start: BlockStart) => boolean,
+    isWanted: (entry: HistoryEntry, cost: number) => boolean,
+  ): { readonly entry: HistoryEntry | null; readonly costBefore: number } {
+    const starts = this.#starts;
+    const late = firstIndex(starts.length, (at) => isLate(starts.at(at) as BlockStart));
+    for (let number = Math.max(0, late - 1); number < starts.length; number++) {
+      const start = starts.at(number) as BlockStart;
+      const { entries, costs } = number === starts.length - 1 ? this.#open : this.#closed(start);
+      const at = firstIndex(entries.length, (i) => {
+        return isWanted(entries[i] as HistoryEntry, costs[i] as number);
+      });
+      const entry = entries[at];
+      if (entry !== undefined)
+        return { entry, costBefore: at > 0 ? (costs[at - 1] as number) : start.cost };
+    }
+    return { entry: null, costBefore: this.#cost };
+  }
+
+  #closed(start: BlockStart): Block {
+    const known = this.#decoded.get(start.position);
+    return known ?? this.#decoded.add(start.position, decodeBlock(this.#rowOf(start), start));
+  }
+
+  #rowOf({ position }: BlockStart): Uint8Array {
+    const row = this.#rows.get(table.history + numberKey(position));
+    if (row === null) throw new StoreDamageError(`the changes from ${position} on are missing`);
+    return row;
   }
 }
 
-/**
- * Returns the first of `length` positions for which `holds` is true, or `length`. If it is true for
- * one position, it must be true for all later ones. The search begins near the start: a full
- * history drops a change or two per write, and the data in its middle is not in the CPU cache.
- */
-function firstPlace(length: number, holds: (place: number) => boolean): number {
+/** The numbers of the first change of an entry. */
+export function originOf(entry: HistoryEntry): Pick<KeyVersion, 'position' | 'modRevision'> {
+  return 'now' in entry ? entry.now : entry;
+}
+
+/** The position after the last change of an entry. */
+export function endOf(entry: HistoryEntry): number {
+  return originOf(entry).position + countOf(entry);
+}
+
+function countOf(entry: HistoryEntry): number {
+  return 'now' in entry ? 1 : entry.count;
+}
+
+/** A change keeps its key, the replaced value, and a copy of a short new value. */
+function costOf(entry: HistoryEntry): number {
+  if (!('now' in entry)) return entry.count * changeCost + entry.bytes;
+  const { key, inline } = entry.now;
+  const replacedBytes = liveOf(entry.previous)?.valueBytes ?? 0;
+  return changeCost + key.length + (inline?.length ?? 0) + replacedBytes;
+}
+
+/** Returns the first of `length` indexes for which `holds` is true, or `length`. If it is true for
+ * one, it must be true for all later ones. */
+function firstIndex(length: number, holds: (index: number) => boolean): number {
   let low = 0;
-  let high = 0;
-  for (let step = 1; high < length && !holds(high); step *= 2) {
-    low = high + 1;
-    high = Math.min(length, low + step);
-  }
-  while (low < high) {
+  for (let high = length; low < high; ) {
     const middle = (low + high) >>> 1;
     if (holds(middle)) high = middle;
     else low = middle + 1;
   }
   return low;
+}
+
+// ---- the format of a block: its entries, each after the number of its kind ----
+
+const entryKind = { firstVersion: 0, laterVersion: 1, deletion: 2, deletionToLastKey: 3 } as const;
+
+function writeEntry(writer: ByteWriter, entry: HistoryEntry): void {
+  if (!('now' in entry)) return writeDeletion(writer, entry);
+  const { now, previous } = entry;
+  writer.u8(previous === null ? entryKind.firstVersion : entryKind.laterVersion);
+  writeKey(writer, now.key);
+  writeVersion(writer, now);
+  if (previous === null) return;
+  writeVersion(writer, previous.version);
+  writer.varint(previous.deletedAt);
+}
+
+const deletionNumbers = ['position', 'modRevision', 'subRevision', 'count', 'bytes'] as const;
+
+function writeDeletion(writer: ByteWriter, deletion: LargeDeletion): void {
+  const { from, end } = deletion.span;
+  writer.u8(end === null ? entryKind.deletionToLastKey : entryKind.deletion);
+  writeKey(writer, from);
+  if (end !== null) writeKey(writer, end);
+  writer.i64(deletion.lease);
+  for (const name of deletionNumbers) writer.varint(deletion[name]);
+}
+
+function decodeBlock(row: Uint8Array, start: BlockStart): Block {
+  const block: Block = { entries: [], costs: [] };
+  let { cost } = start;
+  for (const reader = new ByteReader(row); reader.remaining > 0; ) {
+    const entry = readEntry(reader);
+    cost += costOf(entry);
+    block.entries.push(entry);
+    block.costs.push(cost);
+  }
+  return block;
+}
+
+function readEntry(reader: ByteReader): HistoryEntry {
+  const kind = reader.u8();
+  const key = readKey(reader);
+  if (kind >= entryKind.deletion) {
+    const span = { from: key, end: kind === entryKind.deletion ? readKey(reader) : null };
+    const lease = reader.i64();
+    const numbers = Object.fromEntries(deletionNumbers.map((name) => [name, reader.varint()]));
+    return { ...(numbers as Record<(typeof deletionNumbers)[number], number>), span, lease };
+  }
+  const now = readVersion(reader, key);
+  if (kind === entryKind.firstVersion) return { now, previous: null };
+  return { now, previous: { version: readVersion(reader, key), deletedAt: reader.varint() } };
+}
+
+function writeKey(writer: ByteWriter, key: ByteText): void {
+  writer.varint(key.length);
+  writer.latin1(key);
+}
+
+function readKey(reader: ByteReader): ByteText {
+  return byteText(reader.raw(reader.varint()));
 }

@@ -1,23 +1,22 @@
 /**
  * Reads a range of keys in steps of limited length, so that a query for a million keys blocks
  * nothing else. The result is consistent: it shows the store at the requested revision, or as it
- * was when the scan began.
+ * was when the scan began, even if that revision is compacted meanwhile.
+ *
+ * Invariant: its memory is limited by the size of the answer, not by that of the range.
  */
 
+import sortedBTree from 'sorted-btree';
 import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { counterMax, keysAnsweredMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
-import type { ByteText } from '../commands/byte-text.js';
 import type { RangeOp, RangeResult } from '../commands/key-commands.js';
+import { liveOf } from './key-index.js';
+import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
-import type { TakeVersion, TreeView } from './key-tree.js';
 import { compactedAway, gapFault, type KeyValues } from './key-values.js';
-import { answerBytesOf, type KeyVersion, keyValuesOf, versionAt } from './key-version.js';
-import { storedValue } from './value-blocks.js';
-
-/** To count keys at a past revision, up to this many later changes are read instead of the keys. */
-const changesCounted = 4096;
+import { answerBytesOf, isLive, type KeyVersion } from './key-version.js';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
 export function revisionFault(keys: KeyValues, revision: number): ErrorInfo | null {
@@ -31,172 +30,193 @@ export function revisionFault(keys: KeyValues, revision: number): ErrorInfo | nu
   return gapFault(keys, revision);
 }
 
+/** Work in steps. Each yields how much it has read, in rows of short keys. */
+type Steps<Result> = Generator<number, Result>;
+
+/** The keys of an answer, and whether there are more. */
+interface Found {
+  readonly versions: readonly KeyVersion[];
+  readonly more: boolean;
+  /** The number of keys in the range; null: not all were read. */
+  readonly count: number | null;
+}
+
 /** One query that is being answered. */
 export class KeyScan {
   readonly #keys: KeyValues;
   readonly #op: RangeOp;
   readonly #span: KeySpan;
-  /** The revision to read; for the current state, the highest possible one. */
-  readonly #revision: number;
   readonly #limit: number;
   readonly #bytesMax: number;
-  /** Null: by key, which is the order of the tree. */
-  readonly #order: VersionOrder | null;
-  /** The tree to read. Results for a past revision do not change with later writes. So only the
-   * current state is frozen, and only when the scan pauses. */
-  #tree: TreeView;
-  #found: KeyVersion[] = [];
-  #answerBytes = 0;
-  #more = false;
-  #count = 0;
-  /** The last key that was read. */
-  #last: ByteText | null = null;
-  /** Must be called when no versions are read any more; null: the scan has not paused. */
-  #done: (() => void) | null = null;
+  /** It sees the changes before this position. */
+  #position = 0;
+  #steps: Steps<RangeResult> | null = null;
+  /** Ends the hold on its revision; null: the scan has not paused. */
+  #release: (() => void) | null = null;
 
-  /**
-   * @param op its revision must be readable (`revisionFault`).
-   * @param bytesMax the limit for the answer.
-   */
+  /** @param bytesMax the limit for the answer. */
   constructor(keys: KeyValues, op: RangeOp, bytesMax: number) {
     this.#keys = keys;
     this.#op = op;
     this.#span = spanOf(op);
-    this.#revision = op.revision === 0 ? counterMax : op.revision;
     this.#limit = Math.min(op.limit || counterMax, op.local?.keysMax ?? keysAnsweredMax);
     this.#bytesMax = op.local?.bytesMax ?? bytesMax;
-    this.#order = orderOf(op);
-    this.#tree = keys.tree;
   }
 
   /**
-   * Reads up to `keysMax` more keys. Call the first step right after the constructor.
+   * Reads up to `keysMax` more keys. The first step fixes the revision.
    * @returns the answer; null: call it again.
    */
   step(keysMax: number): RangeResult | ErrorInfo | null {
-    const result = this.#step(keysMax);
-    if (result !== null) this.#done?.();
-    return result;
-  }
-
-  #step(keysMax: number): RangeResult | ErrorInfo | null {
-    const fault = revisionFault(this.#keys, this.#op.revision);
-    if (fault !== null) return fault;
-    if (this.#op.countOnly && this.#knowsCount()) return this.#answer();
-    let left = keysMax;
-    this.#walk((newest) => {
-      left -= 1;
-      if (left < 0) return false;
-      this.#last = newest.key;
-      return this.#take(newest);
-    });
-    if (left >= 0) return this.#answer();
-    if (this.#done === null) this.#pause();
+    const keys = this.#keys;
+    const { revision, page, local } = this.#op;
+    if (this.#steps === null) {
+      const fault = revisionFault(keys, revision);
+      const isKept = revision >= keys.sweptRevision && gapFault(keys, revision) === null;
+      if (fault !== null && !(fault.code === 'COMPACTED' && page === 'next' && isKept))
+        return fault;
+      const { history } = keys;
+      this.#position =
+        revision === 0 ? history.end : history.positionOf(revision + 1) + (local?.changes ?? 0);
+      this.#steps = this.#answer();
+    }
+    for (let work = 0; work < keysMax; ) {
+      const step = this.#steps.next();
+      if (step.done === true) {
+        this.#release?.();
+        return step.value;
+      }
+      work += step.value;
+    }
+    this.#release ??= keys.hold(revision || keys.revision);
     return null;
   }
 
-  /** Protects the versions that the scan has found or will read. */
-  #pause(): void {
-    if (this.#op.revision === 0) ({ tree: this.#tree, done: this.#done } = this.#keys.freeze());
-    else this.#done = this.#keys.read();
+  *#answer(): Steps<RangeResult> {
+    const { reader } = this.#keys;
+    const { countOnly, keysOnly, end } = this.#op;
+    const order = orderOf(this.#op, reader);
+    let found: Found;
+    if (end === null) found = this.#single();
+    else if (countOnly) found = { versions: [], more: false, count: null };
+    else found = yield* order === null ? this.#byKey() : this.#sorted(order);
+    const count = found.count ?? (yield* this.#count());
+    return {
+      kind: 'range',
+      keys: reader.keyValuesOf(found.versions, !keysOnly),
+      more: found.more,
+      count,
+    };
   }
 
-  #walk(take: TakeVersion): void {
-    const { from, end } = this.#span;
-    const last = this.#last;
-    const revision = this.#revision;
-    if (this.#order === null && this.#op.descending) {
-      this.#tree.descend(last ?? end, (newest) => newest.key >= from && take(newest), revision);
-    } else {
-      const next = last === null ? from : `${last}\0`;
-      const isIn = ({ key }: KeyVersion): boolean => end === null || key < end;
-      this.#tree.ascend(next, (newest) => isIn(newest) && take(newest), revision);
+  #single(): Found {
+    const version = this.#keys.reader.get(this.#span.from, this.#position);
+    if (version === null) return { versions: [], more: false, count: 0 };
+    const isWanted = !this.#op.countOnly && isAskedFor(version, this.#op);
+    const more = isWanted && this.#isTooMuch(1, this.#bytesOf(version));
+    return { versions: isWanted && !more ? [version] : [], more, count: 1 };
+  }
+
+  /** Reads the keys in their own order, until the answer is full. */
+  *#byKey(): Steps<Found> {
+    const direction = this.#op.descending ? 'descending' : 'ascending';
+    const versions: KeyVersion[] = [];
+    let bytes = 0;
+    let count = 0;
+    for (const version of this.#keys.reader.list(this.#span, this.#position, direction)) {
+      if (version !== null) count += 1;
+      if (version !== null && isAskedFor(version, this.#op)) {
+        bytes += this.#bytesOf(version);
+        if (this.#isTooMuch(versions.length + 1, bytes))
+          return { versions, more: true, count: null };
+        versions.push(version);
+      }
+      yield workOf(version);
     }
+    return { versions, more: false, count };
   }
 
-  /** Processes one key. @returns false when no later key can change the answer. */
-  #take(newest: KeyVersion): boolean {
-    const version = versionAt(newest, this.#revision, this.#op.local?.changes);
-    if (version === null) return true;
-    this.#count += 1;
-    const isFull = this.#order === null && this.#more;
-    if (this.#op.countOnly || isFull || !isAskedFor(version, this.#op)) return true;
-    if (this.#order === null) return this.#add(version) || !this.#knowsCount();
-    this.#found.push(version);
-    // Drop the versions that cannot be in the answer any more.
-    if (this.#found.length >= this.#limit + keysAnsweredMax) this.#sort(this.#order);
-    return true;
-  }
-
-  /** Adds a key to the answer. @returns false if it does not fit. */
-  #add(version: KeyVersion): boolean {
-    const bytes = answerBytesOf(version.key, this.#op.keysOnly ? 0 : version.valueBytes);
-    const isFull = this.#found.length >= this.#limit || this.#answerBytes + bytes > this.#bytesMax;
-    if (isFull) this.#more = true;
-    if (isFull) return false;
-    this.#found.push(version);
-    this.#answerBytes += bytes;
-    return true;
-  }
-
-  #sort(order: VersionOrder): void {
-    this.#found.sort(order);
-    if (this.#found.length <= this.#limit) return;
-    this.#found.length = this.#limit;
-    this.#more = true;
-  }
-
-  #answer(): RangeResult {
-    if (this.#order !== null) {
-      this.#sort(this.#order);
-      const [sorted, more] = [this.#found, this.#more];
-      this.#found = [];
-      this.#more = !sorted.every((version) => this.#add(version)) || more;
-    }
-    const keys = keyValuesOf(this.#found, !this.#op.keysOnly);
-    return { kind: 'range', keys, more: this.#more, count: this.#count };
-  }
-
-  /** Sets the count without reading the whole range, if possible. @returns whether it did. */
-  #knowsCount(): boolean {
-    const { from, end } = this.#span;
-    const { revision } = this.#op;
-    if (revision === 0) {
-      this.#count = this.#tree.count(from, end);
-      return true;
-    }
-    const { history } = this.#keys;
-    const first = history.placeOf(revision + 1) + (this.#op.local?.changes ?? 0);
-    if (history.length - first > changesCounted) return false;
-    // Start from the present count, and undo the later changes.
-    let count = this.#keys.tree.count(from, end);
-    for (let at = first; at < history.length; at++) {
-      const { now, before } = history.at(at);
-      if (isWithin(now.key, this.#span)) {
-        count += Number(before?.isLive === true) - Number(now.isLive);
+  /** Reads all keys, and keeps the first ones of another order that fit into the answer. */
+  *#sorted(order: VersionOrder): Steps<Found> {
+    const first = new sortedBTree.default<KeyVersion, undefined>(undefined, order);
+    /** The first one that was dropped. No later one may take its place. */
+    let dropped: KeyVersion | null = null;
+    let bytes = 0;
+    let count = 0;
+    for (const version of this.#keys.reader.list(this.#span, this.#position)) {
+      // Each comparison of long values reads them.
+      yield workOf(version) + (this.#op.sortBy === 'value' ? (version?.valueBytes ?? 0) >>> 9 : 0);
+      if (version === null) continue;
+      count += 1;
+      if (!isAskedFor(version, this.#op) || (dropped && order(version, dropped) > 0)) continue;
+      first.set(version, undefined);
+      bytes += this.#bytesOf(version);
+      while (this.#isTooMuch(first.size, bytes)) {
+        dropped = first.maxKey() as KeyVersion;
+        first.delete(dropped);
+        bytes -= this.#bytesOf(dropped);
       }
     }
-    this.#count = count;
-    return true;
+    return { versions: first.keysArray(), more: dropped !== null, count };
   }
+
+  /** Counts the keys of the range. If there were few changes since, it undoes them in the present
+   * count. Otherwise it reads the keys. */
+  *#count(): Steps<number> {
+    const { history, reader } = this.#keys;
+    const { end } = history;
+    let { count } = this.#keys.measure(this.#span);
+    if (end - this.#position <= count) {
+      for (let position = this.#position; position < end; position++) {
+        const { now, previous } = reader.changeAt(position);
+        const isCounted = isWithin(now.key, this.#span);
+        if (isCounted) count += Number(liveOf(previous) !== null) - Number(isLive(now));
+        yield workOf(now);
+      }
+      return count;
+    }
+    count = 0;
+    for (const version of reader.list(this.#span, this.#position)) {
+      if (version !== null) count += 1;
+      yield workOf(version);
+    }
+    return count;
+  }
+
+  #bytesOf({ key, valueBytes }: KeyVersion): number {
+    return answerBytesOf(key, this.#op.keysOnly ? 0 : valueBytes);
+  }
+
+  /** Whether so many keys do not fit into the answer. A page always has room for one. */
+  #isTooMuch(count: number, bytes: number): boolean {
+    const isOnlyKey = count === 1 && this.#op.page !== undefined;
+    return count > this.#limit || (count > 0 && bytes > this.#bytesMax && !isOnlyKey);
+  }
+}
+
+function workOf(version: KeyVersion | null): number {
+  return 1 + ((version?.key.length ?? 0) >>> 10);
 }
 
 type VersionOrder = (a: KeyVersion, b: KeyVersion) => number;
 
-/** Returns the order of the answer; null: by key. Sorting is stable, so equal ones stay in
- * ascending order of their keys. */
-function orderOf({ sortBy, descending }: RangeOp): VersionOrder | null {
-  if (sortBy === 'key') return null;
-  const sign = descending ? -1 : 1;
+/** Returns the order of the answer; null: by key. Equal ones come by ascending key. */
+function orderOf({ sortBy, descending }: RangeOp, reader: KeyReader): VersionOrder | null {
+  const by = (order: VersionOrder): VersionOrder => {
+    return (a, b) =>
+      (descending ? order(b, a) : order(a, b)) || (a.key < b.key ? -1 : Number(a !== b));
+  };
   switch (sortBy) {
+    case 'key':
+      return null;
     case 'version':
-      return (a, b) => sign * (a.version - b.version);
+      return by((a, b) => a.version - b.version);
     case 'create':
-      return (a, b) => sign * (a.createRevision - b.createRevision);
+      return by((a, b) => a.createRevision - b.createRevision);
     case 'mod':
-      return (a, b) => sign * (a.modRevision - b.modRevision);
+      return by((a, b) => a.modRevision - b.modRevision);
     case 'value':
-      return (a, b) => sign * compareBytes(storedValue(a), storedValue(b));
+      return by((a, b) => compareBytes(reader.valueOf(a), reader.valueOf(b)));
     default:
       return unreachable(sortBy);
   }

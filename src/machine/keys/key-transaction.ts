@@ -24,7 +24,6 @@ import {
   type KeyOp,
   type KeyRange,
   type KeyResult,
-  leavesOf,
   type PutOp,
   type RangeOp,
   sequentialKey,
@@ -34,15 +33,14 @@ import { refused, refusedWith } from '../commands/refused.js';
 import { floorAt, numbersBehind } from '../new-cluster.js';
 import type { KeyRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
-import { keyRows } from './key-rows.js';
+import type { KeyReader } from './key-reader.js';
 import { KeyScan, revisionFault } from './key-scan.js';
+import { storedBytesOf } from './key-sections.js';
 import { SpanSet, spanOf } from './key-span.js';
 import { keyOpFault } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
-import { answerBytesOf, type KeyVersion, keyValueOf, keyValuesOf } from './key-version.js';
-import { keysIn, workFault } from './key-work.js';
-import { keysPerStep } from './prepared-deletion.js';
-import { storedValue } from './value-blocks.js';
+import { answerBytesOf, type KeyVersion, noBytes } from './key-version.js';
+import { workFault } from './key-work.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
 type Step = PutStep | AddOp | DeleteRangeOp | RangeOp | AppendOp | AcknowledgeOp | TxnStep;
@@ -59,10 +57,6 @@ interface TxnStep {
   readonly succeeded: boolean;
   readonly steps: readonly Step[];
 }
-
-/** Estimated bytes of a key in V8, in addition to key and value: a version, and its places in the
- * tree and in a value block. */
-const keyCost = 184;
 
 /** A sign and the 16 digits of the largest safe integer. */
 const numberCharsMax = 17;
@@ -103,46 +97,43 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   #returned: SpanSet | null = null;
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
+  /** During a restore: its rows so far. */
+  readonly #restored: KeyRow[] = [];
 
   constructor(keys: KeyValues, parts: TransactionParts) {
     this.#keys = keys;
     this.#parts = parts;
   }
 
+  flush(): void {
+    this.#keys.flush();
+  }
+
+  sweep(): boolean {
+    return this.#keys.sweep();
+  }
+
   freeze(): FrozenPart {
-    const keys = this.#keys.freeze();
-    return { rows: keyRows(keys), done: keys.done };
+    return { rows: this.#keys.freeze() };
   }
 
   restore(row: KeyRow): void {
-    this.#keys.restore(row);
+    this.#restored.push(row);
   }
 
   restored(): void {
-    this.#keys.restored();
+    this.#keys.restore(this.#restored.splice(0));
   }
 
   get weight(): Weight {
-    const { liveBytes, historyBytes, tree } = this.#keys;
-    const heap = tree.live * keyCost + liveBytes.keys + historyBytes;
-    return { heap, total: heap + liveBytes.values };
+    const { totals, historyBytes, heapBytes } = this.#keys;
+    return { heap: heapBytes, total: storedBytesOf(totals) + historyBytes };
   }
 
   apply(meta: ApplyMeta, command: KeyCommand): Reply {
     if (command.op === 'compactKeys') return this.#compact(meta, command.revision);
     if (command.op === 'skipRevisions') return this.#skip(meta, command.revision);
     return this.write(meta, command);
-  }
-
-  prepare(command: KeyCommand | WriteOp, isAdmitted: () => boolean): Iterator<void> | null {
-    if (command.op !== 'deleteRange' && command.op !== 'txn') return null;
-    const isLarge = (op: KeyOp | Step): op is DeleteRangeOp =>
-      op.op === 'deleteRange' && !op.prevKv && keysIn(this.#keys, op) > keysPerStep;
-    if (!leavesOf(command).some(isLarge) || !isAdmitted()) return null;
-    const step = this.#check(command);
-    // An earlier write of the same command would drop what was prepared.
-    const first = 'code' in step ? null : firstWriteOf(step);
-    return first !== null && isLarge(first) ? this.#keys.prepareDeletion(spanOf(first)) : null;
   }
 
   /** Applies a write, in one revision. */
@@ -237,12 +228,13 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   #holds(compare: Compare): boolean {
+    const { reader } = this.#keys;
     let isAny = false;
     const holdsForAll = this.#eachLive(compare, (version) => {
       isAny = true;
-      return isMetBy(compare, version);
+      return isMetBy(compare, version, reader);
     });
-    return isAny ? holdsForAll : isMetBy(compare, null);
+    return isAny ? holdsForAll : isMetBy(compare, null, reader);
   }
 
   // ---- check them ----
@@ -372,10 +364,10 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   #put({ put, text }: PutStep): KeyResult {
     const { value, lease, prevKv } = put;
     const old = this.#keys.get(text);
-    const bytes = value ?? storedValue(old as KeyVersion);
+    const bytes = value ?? this.#keys.reader.valueOf(old as KeyVersion);
     const attached = this.#leaseFor(put.ttlMillis) ?? lease ?? old?.lease ?? 0;
     const { createRevision, version } = this.#keys.put(text, bytes, attached);
-    const previous = prevKv && old !== null ? keyValueOf(old) : null;
+    const previous = prevKv && old !== null ? this.#keys.reader.keyValueOf(old) : null;
     return { kind: 'put', createRevision, version, prevKv: previous };
   }
 
@@ -394,19 +386,19 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   #deleteRange(op: DeleteRangeOp): KeyResult {
-    const count = op.prevKv ? null : this.#keys.deletePrepared(spanOf(op));
-    if (count !== null) return { kind: 'deleted', count, prevKvs: [] };
+    const keys = this.#keys;
     const gone: KeyVersion[] = [];
-    this.#eachLive(op, (version) => gone.push(version) > 0);
-    for (const { key } of gone) this.#keys.delete(key);
-    const prevKvs = op.prevKv ? keyValuesOf(gone, true) : [];
-    return { kind: 'deleted', count: gone.length, prevKvs };
+    if (op.prevKv) this.#eachLive(op, (version) => gone.push(version) > 0);
+    const span = spanOf(op);
+    const count = op.end === null ? Number(keys.delete(span.from)) : keys.deleteSpan(span);
+    return { kind: 'deleted', count, prevKvs: keys.reader.keyValuesOf(gone, true) };
   }
 
   #range(op: RangeOp): KeyResult {
-    const result = new KeyScan(this.#keys, op, this.#answerBytesLeft).step(
-      Number.POSITIVE_INFINITY,
-    );
+    // What a page may read depends on the server.
+    const { page: _, ...range } = op;
+    const scan = new KeyScan(this.#keys, range, this.#answerBytesLeft);
+    const result = scan.step(Number.POSITIVE_INFINITY);
     assert(result !== null && 'kind' in result, 'a range that was checked is answered in one step');
     for (const { key, value } of result.keys) {
       this.#answerBytesLeft -= answerBytesOf(key, value.length);
@@ -416,22 +408,15 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
 
   /** Passes the live keys of a range to `take` until that returns false; then returns false. */
   #eachLive(range: KeyRange, take: (version: KeyVersion) => boolean): boolean {
-    const { from, end } = spanOf(range);
-    let isWanted = true;
-    const look = (newest: KeyVersion): boolean => {
-      if (end !== null && newest.key >= end) return false;
-      if (newest.isLive) isWanted = take(newest);
-      return isWanted;
-    };
-    this.#keys.tree.ascend(from, look, counterMax);
-    return isWanted;
+    if (range.end === null) {
+      const version = this.#keys.get(byteText(range.key));
+      return version === null || take(version);
+    }
+    for (const version of this.#keys.reader.list(spanOf(range))) {
+      if (version !== null && !take(version)) return false;
+    }
+    return true;
   }
-}
-
-/** The first step that may change keys; null: there is none. */
-function firstWriteOf(step: Step): Step | null {
-  if (step.op === 'branch') return step.steps.map(firstWriteOf).find(Boolean) ?? null;
-  return step.op === 'put' || step.op === 'add' || step.op === 'deleteRange' ? step : null;
 }
 
 /** Replaces the keys of sequential puts with those that they create at a revision. All checks then
@@ -447,7 +432,7 @@ function numbered(op: KeyOp, revision: number): KeyOp {
 
 /** The decimal number in a value; NaN: there is none. */
 function numberIn(version: KeyVersion): number {
-  const text = version.valueBytes > numberCharsMax ? '' : byteText(storedValue(version));
+  const text = version.valueBytes > numberCharsMax ? '' : byteText(version.inline ?? noBytes);
   return /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
 }
 
@@ -462,11 +447,15 @@ const tooLargeAnswer: ErrorInfo = {
 };
 
 /** Whether a comparison holds for a key; null: the key does not exist. */
-function isMetBy({ relation, target }: Compare, version: KeyVersion | null): boolean {
+function isMetBy(
+  { relation, target }: Compare,
+  version: KeyVersion | null,
+  reader: KeyReader,
+): boolean {
   if (target.of === 'value') {
     // Without a value, no comparison holds, not even `!=`.
     if (version === null) return false;
-    return isRelated(compareBytes(storedValue(version), target.value), relation);
+    return isRelated(compareBytes(reader.valueOf(version), target.value), relation);
   }
   const number = version?.[numberOf[target.of]] ?? 0;
   if (number === target.number) return isRelated(0, relation);

@@ -3,68 +3,121 @@
  * model). A command writes at the next revision and ends with `commit`, so all its changes have the
  * same revision. A command that changes nothing creates no revision.
  *
- * Three structures share the versions: the tree (newest version of each key), the chain from each
- * version to the previous one (reads of the past), and the history (changes in order). A compaction
- * first only sets a number. Later writes then remove the old versions in small steps. No result
- * depends on their progress.
+ * Its data is in rows: the index has the newest version of each key, and the history has the changes
+ * in order. A compaction only sets a number, and a large deletion only marks sections of the index.
+ * The sweeper removes their rows later. No result depends on its progress.
+ * Source: docs/adr/0111.
  */
 
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { keyHistorySetting } from '../../base/limits.js';
-import { type ByteText, byteText } from '../commands/byte-text.js';
+import type { ByteText } from '../commands/byte-text.js';
 import { type KeyRow, type RevisionGap, StateRowError } from '../snapshot/state-rows.js';
-import { type ChangeBook, type HistoryView, KeyHistory } from './key-history.js';
-import type { KeyDeletion, LeaseAttachments } from './key-leases.js';
-import type { FrozenKeys } from './key-rows.js';
-import { KeyTree, type TreeView } from './key-tree.js';
-import { deletionOf, KeyVersion, type VersionNumbers } from './key-version.js';
-import { type Deleted, PreparedDeletion } from './prepared-deletion.js';
-import { ValueBlocks } from './value-blocks.js';
+import type { Rows } from '../store/rows.js';
+import { KeyHistory } from './key-history.js';
+import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
+import { KeyReader } from './key-reader.js';
+import type { KeyTotals } from './key-sections.js';
+import type { KeySpan } from './key-span.js';
+import { KeySweeper } from './key-sweeper.js';
+import {
+  bytesOf,
+  deletionAt,
+  type KeyVersion,
+  nextVersion,
+  noBytes,
+  type VersionNumbers,
+} from './key-version.js';
+import { LeaseKeys } from './lease-keys.js';
 
-/** Most old changes that one command removes: takes microseconds, but far more than it adds. */
-const sweptAtOnce = 256;
+/** The sizes of the store's structures. Tests use smaller ones, to meet their borders often. */
+export interface KeySizes {
+  /** Most keys in a section. Reading one takes about a millisecond. */
+  readonly sectionKeys: number;
+  /** The size of a block of the history, bytes. A read of the past decodes a whole one. */
+  readonly blockBytes: number;
+  /** A deletion is large if its command would then have changed more than `commandKeys` keys, and it
+   * has more than `deletionKeys` itself. These two must be equal on all servers. */
+  readonly commandKeys: number;
+  readonly deletionKeys: number;
+}
 
-/** The policy, as far as it concerns the store. */
-export interface HistoryLimit {
-  /** Most memory of the history, MiB. */
-  readonly historyMib: number;
+const usualSizes: KeySizes = {
+  sectionKeys: 512,
+  blockBytes: 16 * 1024,
+  commandKeys: 1024,
+  deletionKeys: 64,
+};
+
+/** A deletion is also large if the names of its command's deleted keys have more bytes. */
+const deletedNameBytesMax = 1024 * 1024;
+
+/** Keys of a lease that one step of `prepareLeaseDeletion` reads: about a millisecond. */
+const keysPerStep = 1024;
+
+/** The parts of the machine that the store depends on. */
+export interface KeyValuesParts {
+  readonly rows: Rows;
+  readonly leases: {
+    /** A key is not attached to this lease any more. */
+    detached(lease: LeaseId): void;
+    /** A large deletion may have taken the keys of any lease. */
+    detachedMany(): void;
+  };
+  /** `historyMib`: the limit of the history, MiB. */
+  readonly policy?: { readonly historyMib: number };
+}
+
+/** What readers outside the machine may use. */
+export type KeyBook = Pick<
+  KeyValues,
+  'revision' | 'compactedRevision' | 'beganAnewAt' | 'gap' | 'reader' | 'measure' | 'hold'
+> & { readonly history: Pick<KeyHistory, 'end' | 'positionOf' | 'entryAt'> };
+
+/** The keys of a lease, section by section. It is valid while the history ends at `position`. */
+interface LeaseDeletion {
+  readonly lease: LeaseId;
+  readonly position: number;
+  readonly parts: (KeyTotals & { readonly first: ByteText })[];
+  last: ByteText;
 }
 
 /** The keys of a machine. */
-export class KeyValues implements KeyDeletion, ChangeBook {
-  /** Called before a key is written or deleted. */
-  beforeChange: ((key: ByteText) => void) | null = null;
-  readonly #leases: LeaseAttachments;
-  readonly #limit: HistoryLimit;
-  #tree = new KeyTree();
-  #history = new KeyHistory();
-  /** Any change of the tree or the history drops it. */
-  #prepared: PreparedDeletion | null = null;
-  readonly #values = new ValueBlocks();
+export class KeyValues {
+  /** Called before a key is written or deleted; with null, for a large deletion. */
+  beforeChange: ((key: ByteText | null) => void) | null = null;
+  readonly reader: KeyReader;
+  readonly history: KeyHistory;
+  readonly leaseKeys: LeaseKeys;
+  readonly #parts: KeyValuesParts;
+  readonly #sizes: KeySizes;
+  readonly #index: KeyIndex;
+  readonly #sweeper: KeySweeper;
   #revision = 1;
   #compactedRevision = 0;
+  #sweptRevision = 0;
   #beganAnewAt = 0;
   #gap: RevisionGap | null = null;
-  /** Number of changes since the last `commit`. */
+  /** The cost of the compacted changes, bytes. */
+  #compactedCost = 0;
+  /** Since the last `commit`: the number of changes, and the bytes of keys deleted one by one. */
   #changes = 0;
-  /** Bytes of the live keys, and of their values. */
-  #liveKeyBytes = 0;
-  #liveValueBytes = 0;
-  /** During a restore: the first row, which describes the store, and the free space of a value that
-   * is not complete yet. */
-  #frozen: Extract<KeyRow, { readonly kind: 'keys' }> | null = null;
-  #unfilled: Uint8Array | null = null;
-  /** Changes from this revision on must not be removed yet (`keepFrom`). */
-  #keptFrom = Number.POSITIVE_INFINITY;
+  #deletedNameBytes = 0;
+  #prepared: LeaseDeletion | null = null;
+  readonly #holds = new Set<{ readonly revision: number }>();
+  /** The key that `get` has read last, until the next change. A put reads its key three times. */
+  #found: { readonly key: ByteText; readonly newest: StoredVersion | null } | null = null;
 
-  constructor(
-    leases: LeaseAttachments,
-    limit: HistoryLimit = { historyMib: keyHistorySetting.initial },
-  ) {
-    this.#leases = leases;
-    this.#limit = limit;
+  constructor(parts: KeyValuesParts, sizes: KeySizes = usualSizes) {
+    this.#parts = parts;
+    this.#sizes = sizes;
+    this.#index = new KeyIndex(parts.rows, sizes.sectionKeys);
+    this.history = new KeyHistory(parts.rows, sizes.blockBytes);
+    this.reader = new KeyReader(this.#index, this.history);
+    this.leaseKeys = new LeaseKeys(parts.rows, this.#index.sections);
+    this.#sweeper = new KeySweeper(this.#index, this.history, this.leaseKeys);
   }
 
   /** The current revision. It begins at 1, and rises with each command that changes anything. */
@@ -77,93 +130,121 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     return this.#compactedRevision;
   }
 
+  /** The oldest revision that this server still has, even if it is compacted. */
+  get sweptRevision(): number {
+    return this.#sweptRevision;
+  }
+
+  /** The revision at which this store became that of another cluster, since this server started.
+   * The revisions that were skipped before it have no changes. 0: this did not happen. */
   get beganAnewAt(): number {
     return this.#beganAnewAt;
   }
 
+  /** The revisions that an import skipped; null: none. */
   get gap(): RevisionGap | null {
     return this.#gap;
   }
 
-  /** The newest version of each key. Later writes may appear in it. */
-  get tree(): TreeView {
-    return this.#tree;
+  /** The totals of all live keys. */
+  get totals(): Readonly<KeyTotals> {
+    return this.#index.totals;
+  }
+
+  /** Estimated bytes of the changes that are not compacted. */
+  get historyBytes(): number {
+    return this.history.cost - this.#compactedCost;
+  }
+
+  /** The limit of `historyBytes`. */
+  get historyBytesMax(): number {
+    return (this.#parts.policy?.historyMib ?? keyHistorySetting.initial) * 1024 * 1024;
+  }
+
+  /** Estimated memory of what it keeps about its rows, bytes. */
+  get heapBytes(): number {
+    return this.#index.sections.heapBytes + this.history.heapBytes;
+  }
+
+  /** The totals of the live keys of a span. It reads at most two sections. */
+  measure(span: KeySpan): KeyTotals {
+    return this.#index.measure(span);
   }
 
   /** Returns a live key, including changes of the current command. */
   get(key: ByteText): KeyVersion | null {
-    const newest = this.#tree.find(key);
-    return newest?.isLive === true ? newest : null;
+    return liveOf(this.#find(key));
   }
 
   /** Writes a key. `lease` must exist or be 0. */
   put(key: ByteText, value: Uint8Array, lease: LeaseId): KeyVersion {
-    const old = this.#tree.find(key) ?? null;
-    const modRevision = this.#revision + 1;
-    const isNew = old === null || !old.isLive;
-    const createRevision = isNew ? modRevision : old.createRevision;
-    const version = isNew ? 1 : old.version + 1;
-    const numbers = { createRevision, modRevision, version, lease, subRevision: this.#changes };
-    const now = new KeyVersion(old?.key ?? key, numbers, old);
-    this.#values.place(now, value.length).set(value);
-    this.#attach(now, old);
-    this.#write(now, old);
-    return now;
-  }
-
-  /** Deletes a key. @returns the deleted version; null: the key did not exist. */
-  delete(key: ByteText): KeyVersion | null {
     const old = this.get(key);
-    if (old === null) return null;
-    const now = deletionOf(old, this.#revision + 1, this.#changes);
-    this.#attach(now, old);
-    this.#write(now, old);
-    return old;
+    const modRevision = this.#revision + 1;
+    const createRevision = old?.createRevision ?? modRevision;
+    const version = (old?.version ?? 0) + 1;
+    const numbers = { createRevision, modRevision, version, lease, subRevision: this.#changes };
+    return this.#write(key, numbers, value);
   }
 
-  *prepareDeletion(deleted: Deleted): Generator<void> {
-    const prepared = new PreparedDeletion(deleted, this.#tree, this.#history);
-    yield* prepared.steps(this.#revision + 1);
-    this.#prepared = prepared;
+  /** Deletes a key. @returns whether it existed */
+  delete(key: ByteText): boolean {
+    if (this.get(key) === null) return false;
+    this.#write(key, deletionAt(this.#revision + 1, this.#changes), noBytes);
+    return true;
   }
 
-  deletePrepared(deleted: Deleted): number | null {
-    const prepared = this.#prepared;
-    if (prepared === null || !prepared.isOf(deleted)) return null;
-    const changes = prepared.history.view();
-    for (let left = prepared.count; left > 0 && this.beforeChange !== null; left--) {
-      this.beforeChange(changes.at(changes.length - left).now.key);
+  /** Deletes the keys of a span, in bounded time. @returns their number */
+  deleteSpan(span: KeySpan): number {
+    const count = this.#deleteFew(this.reader.list(span));
+    if (count !== null) return count;
+    const totals = this.measure(span);
+    this.#index.deleteSpan(span, this.#pushDeletion({ span, lease: 0, ...totals }));
+    this.#parts.leases.detachedMany();
+    return totals.count;
+  }
+
+  /** Deletes the keys of a lease in a revision of their own, if it has any.
+   * @returns their number, and the bytes of the names that it had to copy */
+  deleteLeaseKeys(lease: LeaseId): { readonly count: number; readonly nameBytes: number } {
+    assert(this.#changes === 0, 'keys of a lease go in a revision of their own');
+    const count = this.#deleteFew(this.leaseKeys.of(lease)) ?? this.#deleteLarge(lease);
+    const nameBytes = this.#deletedNameBytes;
+    this.commit();
+    return { count, nameBytes };
+  }
+
+  /** Steps that read the keys of a lease in advance, so that `deleteLeaseKeys` is short. */
+  *prepareLeaseDeletion(lease: LeaseId): Generator<void> {
+    const deletion: LeaseDeletion = { lease, position: this.history.end, parts: [], last: '' };
+    let sectionEnd: ByteText | null = '';
+    let work = 0;
+    for (const leased of this.leaseKeys.of(lease)) {
+      const { key } = leased;
+      if (sectionEnd !== null && key >= sectionEnd) {
+        deletion.parts.push({ first: key, count: 0, bytes: 0 });
+        sectionEnd = this.#index.sections.of(key).end;
+      }
+      const part = deletion.parts.at(-1) as KeyTotals;
+      part.count += 1;
+      part.bytes += bytesOf(leased);
+      deletion.last = key;
+      work += 1 + (key.length >>> 8);
+      if (work < keysPerStep) continue;
+      work = 0;
+      yield;
     }
-    for (const old of prepared.leased) this.#leases.detach(old.lease, old);
-    this.#prepared = null;
-    this.#tree = prepared.tree;
-    this.#history = prepared.history;
-    this.#changes = prepared.count;
-    this.#liveKeyBytes -= prepared.keyBytes;
-    this.#liveValueBytes -= prepared.valueBytes;
-    return prepared.count;
+    this.#prepared = deletion;
   }
 
   /** Ends a command. @returns the current revision. */
   commit(): number {
     if (this.#changes === 0) return this.#revision;
     this.#changes = 0;
+    this.#deletedNameBytes = 0;
     this.#revision += 1;
     const bytesMax = this.historyBytesMax;
-    if (this.#history.cost > bytesMax) this.compact(this.#history.revisionToForget(bytesMax));
-    this.#sweep();
-    this.#values.tidy();
+    if (this.historyBytes > bytesMax) this.compact(this.history.revisionToCompact(bytesMax));
     return this.#revision;
-  }
-
-  deleteKeys(keys: Iterable<ByteText>): number {
-    assert(this.#changes === 0, 'keys of a lease go in a revision of their own');
-    let count = 0;
-    for (const key of [...keys].sort()) {
-      if (this.delete(key) !== null) count += 1;
-    }
-    this.commit();
-    return count;
   }
 
   /** Compacts all that is older than `revision`, which must be above the last compaction and at
@@ -172,9 +253,7 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     assert(revision > this.#compactedRevision, 'compactions go forward');
     assert(revision <= this.#revision, 'what has not been cannot be forgotten');
     this.#compactedRevision = revision;
-    this.#prepared = null;
-    this.#history.forget(revision);
-    this.#sweep();
+    this.#compactedCost = this.history.costBefore(revision + 1);
   }
 
   /** Continues at a much higher revision, and compacts all before it: see `Machine.beginAnew`. */
@@ -185,54 +264,67 @@ export class KeyValues implements KeyDeletion, ChangeBook {
     this.compact(revision);
   }
 
+  /**
+   * Keeps a revision and its changes readable on this server, even if they are compacted. It does
+   * not affect replicated results. Their space is not reused meanwhile, so limit the time.
+   * @returns a function that ends it
+   */
+  hold(revision: number): () => void {
+    const hold = { revision };
+    this.#holds.add(hold);
+    return () => void this.#holds.delete(hold);
+  }
+
+  /** Removes some rows of compacted changes. @returns whether there are more to remove */
+  sweep(): boolean {
+    let revision = this.#compactedRevision;
+    for (const hold of this.#holds) revision = Math.min(revision, hold.revision);
+    this.#sweptRevision = Math.max(this.#sweptRevision, revision);
+    this.#found = null;
+    return this.#sweeper.step(this.#sweptRevision);
+  }
+
   // ---- whole states ----
 
-  /** Returns the store at this moment. Later writes do not affect it. */
-  freeze(): FrozenKeys {
-    return {
-      revision: this.#revision,
-      compactedRevision: this.#compactedRevision,
-      gap: this.#gap,
-      tree: this.#tree.freeze(),
-      history: this.#history.view(true),
-      done: this.read(),
+  /** Writes the rows whose changes it has collected. */
+  flush(): void {
+    this.#index.sections.flush();
+    this.history.flush();
+  }
+
+  /** What a snapshot needs besides the rows. */
+  freeze(): readonly KeyRow[] {
+    const numbers = { revision: this.#revision, compactedRevision: this.#compactedRevision };
+    const row: KeyRow = {
+      kind: 'keys',
+      ...numbers,
+      live: this.totals.count,
+      changes: this.history.end - 1,
     };
+    return this.#gap === null ? [row] : [row, { kind: 'revisionGap', ...this.#gap }];
   }
 
-  /** Begins to read the present versions in more than one turn.
-   * @returns a function that ends it. Until then the memory of their values is not reused. */
-  read(): () => void {
-    return this.#values.read();
-  }
-
-  /** Memory of values: `live` bytes of values in `held` bytes of blocks. */
-  get valueMemory(): { readonly live: number; readonly held: number } {
-    return { live: this.#values.liveBytes, held: this.#values.heldBytes };
-  }
-
-  /** Bytes of the live keys, and of their values. Deleted ones are excluded at once, even if their
-   * memory is freed later. */
-  get liveBytes(): { readonly keys: number; readonly values: number } {
-    return { keys: this.#liveKeyBytes, values: this.#liveValueBytes };
-  }
-
-  /** Estimated bytes of the changes that are not compacted. */
-  get historyBytes(): number {
-    return this.#history.cost;
-  }
-
-  /** The limit of `historyBytes`. */
-  get historyBytesMax(): number {
-    return this.#limit.historyMib * 1024 * 1024;
-  }
-
-  /** All changes in memory. Later writes may appear in it. */
-  get history(): HistoryView {
-    return this.#history.view();
-  }
-
-  keepFrom(revision: number): void {
-    this.#keptFrom = revision;
+  /** Continues with the rows of the store, and the result of `freeze`.
+   * @throws StateRowError when they do not belong together. */
+  restore(frozen: readonly KeyRow[]): void {
+    this.#index.load();
+    this.history.load();
+    for (const row of frozen) {
+      if (row.kind === 'revisionGap') {
+        this.#gap = { after: row.after, before: row.before };
+        continue;
+      }
+      if (row.live !== this.totals.count)
+        throw new StateRowError('not as many keys as were frozen');
+      if (row.changes !== this.history.end - 1) throw new StateRowError('a history with gaps');
+      const last = this.history.positionOf(row.revision + 1);
+      if (last < this.history.end || row.compactedRevision > row.revision) {
+        throw new StateRowError('changes from behind the end');
+      }
+      this.#revision = row.revision;
+      if (row.compactedRevision > 0) this.compact(row.compactedRevision);
+      this.#sweptRevision = row.compactedRevision;
+    }
   }
 
   // ---- importing ----
@@ -244,150 +336,92 @@ export class KeyValues implements KeyDeletion, ChangeBook {
    */
   replay(key: ByteText, numbers: VersionNumbers, value: Uint8Array): number {
     const { modRevision } = numbers;
-    const fault = modRevision > this.#revision ? firstFault(numbers, null) : 'a change too late';
+    const fault = modRevision > this.#revision ? numbersFault(numbers) : 'a change too late';
     if (fault !== null) throw new StateRowError(fault);
     if (modRevision > this.#revision + 1) {
       this.commit();
       this.#revision = modRevision - 1;
     }
-    const old = this.#tree.find(key) ?? null;
-    const now = new KeyVersion(old?.key ?? key, numbers, old);
-    if (now.isLive) this.#values.place(now, value.length).set(value);
-    this.#write(now, old);
-    if (nextFault(numbers, old) === null) return 0;
-    // A snapshot can begin with a revision only if the changes within it follow from each other.
+    const old = this.#find(key)?.version ?? null;
+    const isComplete = follows(numbers, this.get(key));
+    this.#write(key, numbers, numbers.version > 0 ? value : noBytes);
+    if (isComplete) return 0;
+    // A watch can begin with a revision only if the changes within it follow from each other.
     return old?.modRevision === modRevision ? modRevision + 1 : modRevision;
   }
 
-  /** Ends the replay, continues behind the gap, and compacts up to a revision. All leases of live
-   * keys must exist. */
+  /** Ends the replay, continues behind the gap, and compacts up to a revision. */
   replayed(gap: RevisionGap, compacted: number): void {
     this.commit();
     this.#gap = gap;
     this.#revision = gap.before;
     if (compacted > this.#compactedRevision) this.compact(compacted);
-    this.#attachAll();
-  }
-
-  // ---- restoring ----
-
-  /** Restores a row, in the order of key-rows.ts.
-   * @throws StateRowError when it does not follow from the earlier ones. */
-  restore(row: KeyRow): void {
-    if (row.kind === 'valuePart') return this.#fill(row.part);
-    if (this.#unfilled !== null) throw new StateRowError('a value without its end');
-    if (row.kind === 'revisionGap') {
-      this.#gap = { after: row.after, before: row.before };
-      return;
-    }
-    if (row.kind === 'keys') {
-      this.#frozen = row;
-      this.#compactedRevision = row.compactedRevision;
-      return;
-    }
-    this.#unfilled = this.#restoreVersion(byteText(row.key), row, row.valueBytes);
-    this.#fill(row.part);
-  }
-
-  /** Called after the last row. @throws StateRowError when the result is not the frozen store. */
-  restored(): void {
-    if (this.#unfilled !== null) throw new StateRowError('a value without its end');
-    if (this.#frozen === null) throw new StateRowError('a state without its keys');
-    const { revision, live, changes } = this.#frozen;
-    if (this.#tree.live !== live) throw new StateRowError('not as many keys as were frozen');
-    if (this.history.length !== changes) throw new StateRowError('a history with gaps');
-    const isSound = revision >= Math.max(this.#revision, this.#compactedRevision);
-    if (!isSound) throw new StateRowError('changes from behind the end');
-    this.#revision = revision;
-    this.#history.forget(this.#compactedRevision);
-    this.#attachAll();
-  }
-
-  #attachAll(): void {
-    for (const entries of this.#tree.leaves()) {
-      for (const version of entries) {
-        const { lease } = version;
-        if (lease === 0) continue;
-        if (!this.#leases.exists(lease))
-          throw new StateRowError('a key of a lease that is not there');
-        this.#leases.attach(lease, version);
-      }
-    }
-  }
-
-  /** @returns the space for the value. */
-  #restoreVersion(key: ByteText, numbers: VersionNumbers, valueBytes: number): Uint8Array {
-    const old = this.#tree.find(key) ?? null;
-    const isBase = numbers.modRevision < this.#compactedRevision;
-    // A transaction may change a key twice.
-    const isSecond = old?.modRevision === numbers.modRevision;
-    const isFirst = isBase || (numbers.modRevision === this.#compactedRevision && !isSecond);
-    const fault = isFirst ? firstFault(numbers, old) : nextFault(numbers, old);
-    if (fault !== null) throw new StateRowError(fault);
-    if (numbers.modRevision < this.#revision && !isBase)
-      throw new StateRowError('a change too late');
-    const now = new KeyVersion(old?.key ?? key, numbers, old);
-    const space = this.#values.place(now, valueBytes);
-    this.#tree.set(now);
-    this.#count(now, old);
-    if (isBase) return space;
-    this.#history.push(now, old);
-    this.#revision = numbers.modRevision;
-    return space;
-  }
-
-  /** Adds the next part of a value. */
-  #fill(part: Uint8Array): void {
-    const space = this.#unfilled;
-    if (space === null || part.length > space.length) {
-      throw new StateRowError('more of a value than there is');
-    }
-    space.set(part);
-    this.#unfilled = part.length === space.length ? null : space.subarray(part.length);
   }
 
   // ---- internals ----
 
-  #write(now: KeyVersion, old: KeyVersion | null): void {
-    this.beforeChange?.(now.key);
-    this.#prepared = null;
+  #find(key: ByteText): StoredVersion | null {
+    if (this.#found?.key !== key) this.#found = { key, newest: this.#index.find(key) };
+    return this.#found.newest;
+  }
+
+  #write(key: ByteText, numbers: VersionNumbers, value: Uint8Array): KeyVersion {
+    this.beforeChange?.(key);
+    const previous = this.#find(key);
+    const old = previous?.version ?? null;
+    const next = nextVersion(old, { key, position: this.history.end }, numbers, value);
+    const now = this.#index.write(next, value, previous);
+    this.#found = null;
     this.#changes += 1;
-    this.#tree.set(now);
-    this.#count(now, old);
-    this.#history.push(now, old);
+    this.history.push({ now, previous });
+    this.leaseKeys.add(now);
+    if (old === null || old.lease === 0 || old.lease === now.lease) return now;
+    this.leaseKeys.remove(old);
+    if (previous?.deletedAt === 0) this.#parts.leases.detached(old.lease);
+    return now;
   }
 
-  /** Updates the live bytes after one version has replaced another. */
-  #count(now: KeyVersion, old: KeyVersion | null): void {
-    if (now.isLive) {
-      this.#liveKeyBytes += now.key.length;
-      this.#liveValueBytes += now.valueBytes;
+  /** Deletes keys one by one. @returns their number; null: they are too many, nothing was done. */
+  #deleteFew(keys: Iterable<{ readonly key: ByteText } | null>): number | null {
+    const { commandKeys, deletionKeys } = this.#sizes;
+    const countMax = Math.max(deletionKeys, commandKeys - this.#changes);
+    const few: ByteText[] = [];
+    let nameBytes = this.#deletedNameBytes;
+    for (const each of keys) {
+      if (each === null) continue;
+      nameBytes += each.key.length;
+      if (few.push(each.key) > countMax || nameBytes > deletedNameBytesMax) return null;
     }
-    if (old?.isLive !== true) return;
-    this.#liveKeyBytes -= old.key.length;
-    this.#liveValueBytes -= old.valueBytes;
+    this.#deletedNameBytes = nameBytes;
+    for (const key of few) this.delete(key);
+    return few.length;
   }
 
-  #attach(now: KeyVersion, old: KeyVersion | null): void {
-    if (now.lease !== 0) this.#leases.attach(now.lease, now);
-    if (old !== null && old.lease !== 0) this.#leases.detach(old.lease, old);
-  }
-
-  /** Removes some of the compacted versions. */
-  #sweep(): void {
-    const end = Math.min(this.#compactedRevision, this.#keptFrom);
-    for (let left = sweptAtOnce; left > 0; left--) {
-      const view = this.#history.view();
-      if (view.length === 0) return;
-      const { now } = view.at(0);
-      if (now.modRevision >= end) return;
-      if (now.previous !== null) {
-        this.#values.release(now.previous);
-        now.previous = null;
-      }
-      if (!now.isLive && this.#tree.find(now.key) === now) this.#tree.remove(now.key);
-      this.#history.shift();
+  #deleteLarge(lease: LeaseId): number {
+    if (this.#prepared?.lease !== lease || this.#prepared.position !== this.history.end) {
+      for (const _ of this.prepareLeaseDeletion(lease));
     }
+    const { parts, last } = this.#prepared as LeaseDeletion;
+    this.#prepared = null;
+    const span = { from: parts[0]?.first ?? last, end: `${last}\0` };
+    const count = parts.reduce((sum, part) => sum + part.count, 0);
+    const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
+    const tombstone = { position: this.#pushDeletion({ span, lease, count, bytes }), lease };
+    // The sweeper may have merged sections since the preparation, but only a write splits one.
+    const index = this.#index;
+    for (const part of parts) index.deleteIn(index.sections.of(part.first), tombstone, part);
+    return count;
+  }
+
+  /** Adds a large deletion to the history. @returns its position */
+  #pushDeletion(deleted: KeyTotals & { readonly span: KeySpan; readonly lease: LeaseId }): number {
+    this.beforeChange?.(null);
+    const position = this.history.end;
+    const numbers = { position, modRevision: this.#revision + 1, subRevision: this.#changes };
+    this.history.push({ ...deleted, ...numbers });
+    this.#changes += deleted.count;
+    this.#found = null;
+    return position;
   }
 }
 
@@ -398,28 +432,21 @@ export function compactedAway(revision: number, compacted: number): ErrorInfo {
 }
 
 /** The error for a revision that an import skipped; null: it is another one. */
-export function gapFault(
-  { gap, compactedRevision }: ChangeBook,
-  revision: number,
-): ErrorInfo | null {
+export function gapFault({ gap, compactedRevision }: KeyBook, revision: number): ErrorInfo | null {
   if (gap === null || revision <= gap.after || revision >= gap.before) return null;
   return compactedAway(revision, Math.max(gap.before, compactedRevision));
 }
 
-/** Returns why a version cannot be the first one of its key; null: it can. */
-function firstFault(numbers: VersionNumbers, old: KeyVersion | null): string | null {
-  const { createRevision, modRevision, version } = numbers;
-  if (old !== null) return 'a key that was there already';
+/** Returns why no store can have a version with these numbers; null: it can. */
+function numbersFault({ createRevision, modRevision, version }: VersionNumbers): string | null {
   if (version === 0) return createRevision === 0 ? null : 'a deletion of its own making';
   return createRevision >= 1 && createRevision <= modRevision ? null : 'a key of no revision';
 }
 
-/** Returns why a version cannot follow another; null: it can. */
-function nextFault(numbers: VersionNumbers, old: KeyVersion | null): string | null {
+/** Whether a version comes right after `old`; null: the key did not exist. */
+function follows(numbers: VersionNumbers, old: KeyVersion | null): boolean {
   const { createRevision, modRevision, version } = numbers;
-  const isNew = old === null || !old.isLive;
-  if (version === 0) return isNew ? 'a deletion of nothing' : null;
-  if (isNew) return version === 1 && createRevision === modRevision ? null : 'a key without a past';
-  const follows = createRevision === old.createRevision && version === old.version + 1;
-  return follows ? null : 'a key with another past';
+  if (version === 0) return old !== null;
+  if (old === null) return version === 1 && createRevision === modRevision;
+  return createRevision === old.createRevision && version === old.version + 1;
 }

@@ -1,24 +1,34 @@
 /**
- * Refuses a transaction that would scan too many keys, before it begins. Every server executes it
+ * Refuses a transaction that would read too many rows, before it begins. Every server executes it
  * in one step, and again when it replays its log.
  *
  * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { scannedMax } from '../../base/limits.js';
+import { scannedKeysMax } from '../../base/limits.js';
 import { byteText } from '../commands/byte-text.js';
-import type { KeyRange, RangeOp, TxnOp } from '../commands/key-commands.js';
+import type { Compare, KeyRange, RangeOp, TxnOp } from '../commands/key-commands.js';
 import { spanOf } from './key-span.js';
 import type { KeyValues } from './key-values.js';
 
+/** To count or delete a range, at most about so many of its keys are read. */
+const keysAtEnds = 512;
+
+/** Reading so many bytes takes as long as reading one short key. */
+const bytesPerKey = 2048;
+
+/** A read of the past takes some steps through the history for a key that has changed since. Each
+ * counts as so many keys. */
+const stepWork = 16;
+const stepsMax = 100;
+
 /** Returns why a transaction is too much work, or null. Both of its branches count. */
 export function workFault(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
-  const most = scannedMax(keys.tree.live);
-  const work = { left: most, writes: 0 };
+  const work = { left: scannedKeysMax, writes: 0 };
   subtract(keys, txn, work);
   if (work.left >= 0) return null;
-  const message = `the ranges of this transaction cover more than ${most} keys: split it`;
+  const message = `the ranges of this transaction cover more than ${scannedKeysMax} keys: split it`;
   return { code: 'TOO_MANY_OPS', message };
 }
 
@@ -29,14 +39,27 @@ interface Work {
 }
 
 function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: Work): void {
-  for (const compare of compares) work.left -= keysIn(keys, compare);
+  for (const compare of compares) if (work.left >= 0) work.left -= compareWork(keys, compare);
   for (const op of [...success, ...failure]) {
+    if (work.left < 0) return;
     if (op.op === 'txn') subtract(keys, op, work);
     else if (op.op === 'put' || op.op === 'add') work.writes += 1;
-    else if (op.op !== 'range' || work.left < 0) continue;
-    else if (op.end === null) work.left -= versionsSince(keys, op);
-    else if (scansAll(op)) work.left -= keysIn(keys, op) + changesSince(keys, op) + work.writes;
+    else if (op.op === 'deleteRange') work.left -= Math.min(keysIn(keys, op), keysAtEnds);
+    else if (op.op === 'range') work.left -= rangeWork(keys, op, work.writes);
   }
+}
+
+function compareWork(keys: KeyValues, compare: Compare): number {
+  if (compare.end !== null) return scanWork(keys, compare);
+  const read = compare.target.of === 'value' ? keys.get(byteText(compare.key)) : null;
+  return Math.floor((read?.valueBytes ?? 0) / bytesPerKey);
+}
+
+function rangeWork(keys: KeyValues, op: RangeOp, writes: number): number {
+  const changes = changesSince(keys, op);
+  if (op.end === null) return Math.min(changes, stepsMax) * stepWork;
+  if (scansAll(op)) return scanWork(keys, op) + changes + writes;
+  return Math.min(keysIn(keys, op) + writes, keysAtEnds);
 }
 
 /** Other ranges end when their answer is full, and the size of all answers is limited. */
@@ -46,28 +69,19 @@ function scansAll(op: RangeOp): boolean {
   return op.sortBy !== 'key' || op.revision !== 0 || isFiltered;
 }
 
+/** The work to read all keys of a range, with their values. */
+function scanWork(keys: KeyValues, range: KeyRange): number {
+  const { count, bytes } = keys.measure(spanOf(range));
+  return count + Math.floor(bytes / bytesPerKey);
+}
+
 /** The number of live keys in a range; 0 for a single key. */
-export function keysIn({ tree }: KeyValues, range: KeyRange): number {
-  if (range.end === null) return 0;
-  const { from, end } = spanOf(range);
-  return tree.count(from, end);
+function keysIn(keys: KeyValues, range: KeyRange): number {
+  return range.end === null ? 0 : keys.measure(spanOf(range)).count;
 }
 
-/** A range in the past also reads the keys that were deleted since, and all later versions. */
-function changesSince(keys: KeyValues, op: RangeOp): number {
-  const { history } = keys;
-  return readsHistory(keys, op) ? history.length - history.placeOf(op.revision + 1) : 0;
-}
-
-/** A read of one key in the past passes all its later versions. */
-function versionsSince(keys: KeyValues, op: RangeOp): number {
-  if (!readsHistory(keys, op)) return 0;
-  let count = 0;
-  let at = keys.tree.find(byteText(op.key)) ?? null;
-  for (; at !== null && at.modRevision > op.revision; at = at.previous) count += 1;
-  return count;
-}
-
-function readsHistory({ compactedRevision }: KeyValues, { revision }: RangeOp): boolean {
-  return revision !== 0 && revision >= compactedRevision;
+/** A range in the past also reads the keys that were deleted since, and later versions. */
+function changesSince({ history, compactedRevision }: KeyValues, { revision }: RangeOp): number {
+  const readsHistory = revision !== 0 && revision >= compactedRevision;
+  return readsHistory ? history.end - history.positionOf(revision + 1) : 0;
 }

@@ -8,6 +8,7 @@ import {
   leaseId,
   leaseIds,
   numbers,
+  optional,
   record,
   u64,
   u64OrNull,
@@ -45,7 +46,11 @@ const replies: Variants<LeaseReply, 'kind'> = {
 const deadline = { id: leaseId, ttlMillis: u64, endMillis: u64OrNull, isExtended: flag };
 
 const rows: RowFormats<LeaseRow> = {
-  leaseTime: { code: 20, place: 'once', body: record({ ...time, lastGiven: u64 }) },
+  leaseTime: {
+    code: 20,
+    place: 'once',
+    body: record({ ...time, lastGiven: u64, unchecked: optional(leaseId) }),
+  },
   lease: { code: 21, body: record(deadline) },
   keyLease: { code: 25, place: 'among', body: record(deadline) },
 };

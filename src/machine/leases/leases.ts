@@ -10,7 +10,6 @@
  * A lease ends by a log entry, at the same index on every replica.
  */
 
-import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
@@ -26,20 +25,22 @@ import type {
 } from '../commands/lease-commands.js';
 import { refused } from '../commands/refused.js';
 import { Deadlines, type Timed } from '../deadlines.js';
-import type { Attached, KeyDeletion, LeaseAttachments } from '../keys/key-leases.js';
 import type { SpanSet } from '../keys/key-span.js';
+import type { KeyValues } from '../keys/key-values.js';
+import type { LeasedKey } from '../keys/lease-keys.js';
 import { numbersBehind } from '../new-cluster.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
 /** One entry ends no further lease once this many keys and znodes are deleted. The next entry ends
  * the rest, so that the event loop can run in between. */
-const keysAtOnceMax = 10_000;
+const keysAtOnceMax = 2500;
 
-/** A check of permissions reads up to this many keys of a lease one by one. */
-const unsortedKeysMax = 32;
+/** So many bytes in the names of deleted keys count as one more key. */
+const nameBytesPerKey = 512;
 
-type SortedKeys = InstanceType<typeof sortedBTree.default<ByteText, Attached>>;
+/** After a large deletion, one entry checks so many leases for keys. */
+const checkedAtOnce = 1000;
 
 type Lease = Exclude<LeaseRow, { readonly kind: 'leaseTime' }>;
 
@@ -48,7 +49,7 @@ export interface LeaseState {
   readonly ttlMillis: number;
   /** Lease time at which it expires; null: it still has its full duration. */
   readonly endMillis: number | null;
-  /** The attached keys, in no particular order. */
+  /** The attached keys, in their order. */
   readonly keys: Iterable<ByteText>;
 }
 
@@ -64,7 +65,10 @@ const leaseCost = 250;
 /** The parts of the machine that leases change. */
 interface LeaseParts {
   /** The store from which leases delete their keys. */
-  readonly store: KeyDeletion & { readonly revision: number };
+  readonly store: Pick<
+    KeyValues,
+    'revision' | 'leaseKeys' | 'prepareLeaseDeletion' | 'deleteLeaseKeys'
+  >;
   /** Records age by the same time checkpoints. */
   readonly streams: { expire(index: Index, uptimeMillis: number): void };
   /** Consumers hold records by leases. */
@@ -79,15 +83,13 @@ interface LeaseParts {
 }
 
 /** The leases of a machine. */
-export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRow> {
+export class Leases implements StatePart<LeaseCommand, LeaseRow> {
   readonly #parts: LeaseParts;
   readonly #table = new Deadlines<Lease>();
-  /** Leases of keys with a time to live that have lost their last key in this command. */
+  /** Leases of keys with a time to live that have lost a key in this command. */
   readonly #unused: LeaseId[] = [];
-  /** The attached keys of each lease. Leases without keys are not in it. */
-  readonly #keys = new Map<LeaseId, Set<Attached>>();
-  /** The same keys in order, for large leases whose permissions were checked. */
-  readonly #sortedKeys = new Map<LeaseId, SortedKeys>();
+  /** After a large deletion: the first lease that is not yet checked for keys; null: none. */
+  #unchecked: LeaseId | null = null;
   #time: LogTime = { uptimeMillis: 0, leaseMillis: 0 };
   /** The last id that the machine chose. */
   #lastGiven = 0;
@@ -123,7 +125,8 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     if (command.op === 'expireLeases') {
       id = this.#table.firstEnded(Math.max(this.#time.leaseMillis, command.leaseMillis))?.id ?? 0;
     }
-    return this.#isLarge(id) && isAdmitted() ? this.#parts.store.prepareDeletion(id) : null;
+    const isLarge = id !== 0 && this.#isLarge(id);
+    return isLarge && isAdmitted() ? this.#parts.store.prepareLeaseDeletion(id) : null;
   }
 
   get weight(): Weight {
@@ -147,8 +150,9 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 
   /** How long after `now` the next duration in the machine ends, milliseconds. Infinity: none has
-   * an end yet. */
+   * an end yet. Below 0: the next time checkpoint has work to do. */
   untilNextEnd(now: LogTime): number {
+    if (this.#unchecked !== null) return -1;
     const never = Number.POSITIVE_INFINITY;
     let millis = (this.#table.nextEndMillis ?? never) - now.leaseMillis;
     for (const { deadlines } of this.#parts.timed) {
@@ -169,7 +173,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
    * command that writes keys: within one, another key may still be attached. */
   dropUnused(): void {
     for (let id = this.#unused.pop(); id !== undefined; id = this.#unused.pop()) {
-      if (!this.#keys.has(id)) this.revoke(id);
+      if (this.#firstKey(id, '') === null) this.revoke(id);
     }
   }
 
@@ -183,37 +187,22 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
 
   /** Ends a lease and deletes its keys in one revision. @returns their number; null: no lease. */
   revoke(id: LeaseId): number | null {
-    if (!this.exists(id)) return null;
-    this.#table.delete(id);
-    const count = this.#deleteKeys(id);
-    assert(!this.#keys.has(id), 'the keys of a lease end with it');
-    this.#parts.groups.release(id);
-    this.#parts.znodes.release(id);
-    return count;
+    return this.exists(id) ? this.#end(id).count : null;
   }
 
   exists(id: LeaseId): boolean {
     return this.#table.get(id) !== undefined;
   }
 
-  attach(id: LeaseId, key: Attached): void {
-    assert(this.exists(id), 'a key hangs on a lease that there is');
-    const keys = this.#keys.get(id);
-    if (keys === undefined) this.#keys.set(id, new Set([key]));
-    else keys.add(key);
-    this.#sortedKeys.get(id)?.set(key.key, key);
+  /** A key is not attached to this lease any more. */
+  detached(id: LeaseId): void {
+    if (this.#table.get(id)?.kind === 'keyLease') this.#unused.push(id);
   }
 
-  detach(id: LeaseId, key: Attached): void {
-    const keys = this.#keys.get(id);
-    assert(keys?.delete(key) === true, 'only a key that hangs on a lease is taken off it');
-    const sorted = this.#sortedKeys.get(id);
-    // A newer version may be attached already.
-    if (sorted?.get(key.key) === key) sorted.delete(key.key);
-    if (keys.size > 0) return;
-    this.#keys.delete(id);
-    this.#sortedKeys.delete(id);
-    if (this.#table.get(id)?.kind === 'keyLease') this.#unused.push(id);
+  /** A large deletion does not read its keys. So the next time checkpoints look for the leases of
+   * keys with a time to live that it has deleted. */
+  detachedMany(): void {
+    this.#unchecked = this.list(0, 1)[0] ?? null;
   }
 
   /** The state of a lease; null: it does not exist. */
@@ -221,25 +210,17 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     const lease = this.#table.get(id);
     if (lease === undefined) return null;
     const { ttlMillis, endMillis } = lease;
-    const keys = this.#keys.get(id) ?? [];
-    return { ttlMillis, endMillis, keys: { [Symbol.iterator]: () => namesOf(keys) } };
+    const { leaseKeys } = this.#parts.store;
+    return { ttlMillis, endMillis, keys: { [Symbol.iterator]: () => namesOf(leaseKeys.of(id)) } };
   }
 
   /** Whether all keys of a lease are in the spans. It looks at one key for each span, since every
    * put and every keepalive of a user asks this. */
   isWithin(id: LeaseId, spans: Pick<SpanSet, 'spanWith'>): boolean {
-    const keys = this.#keys.get(id);
-    if (keys === undefined) return true;
-    if (keys.size <= unsortedKeysMax) return [...keys].every(({ key }) => spans.spanWith(key));
-    let sorted = this.#sortedKeys.get(id);
-    if (sorted === undefined) {
-      sorted = new sortedBTree.default(Array.from(keys, (one) => [one.key, one]));
-      this.#sortedKeys.set(id, sorted);
-    }
-    for (let key = sorted.minKey(); key !== undefined; ) {
+    for (let key = this.#firstKey(id, ''); key !== null; ) {
       const end = spans.spanWith(key)?.end;
       if (typeof end !== 'string') return end === null;
-      key = sorted.getPairOrNextHigher(end)?.[0];
+      key = this.#firstKey(id, end);
     }
     return true;
   }
@@ -260,15 +241,16 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     this.#lastGiven = numbersBehind(this.#lastGiven, floor);
   }
 
-  /** Attached keys are not included: their own rows contain the lease. */
   freeze(): FrozenPart {
-    return { rows: rowsOf({ ...this.#time, lastGiven: this.#lastGiven }, this.#table.freeze()) };
+    const ids = { lastGiven: this.#lastGiven, unchecked: this.#unchecked };
+    return { rows: rowsOf({ kind: 'leaseTime', ...this.#time, ...ids }, this.#table.freeze()) };
   }
 
   restore(row: LeaseRow): void {
     if (row.kind === 'leaseTime') {
       this.#time = { uptimeMillis: row.uptimeMillis, leaseMillis: row.leaseMillis };
       this.#lastGiven = row.lastGiven;
+      this.#unchecked = row.unchecked;
       return;
     }
     const { id, ttlMillis, endMillis } = row;
@@ -281,21 +263,39 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
 
   restored(): void {}
 
-  /** Whether it has so many keys that their deletion is prepared. That reads the whole store. */
-  #isLarge(id: LeaseId): boolean {
-    return (this.#keys.get(id)?.size ?? 0) > keysAtOnceMax;
+  /** The first key of a lease from a key on; null: there is none. */
+  #firstKey(id: LeaseId, from: ByteText): ByteText | null {
+    for (const { key } of this.#parts.store.leaseKeys.of(id, from)) return key;
+    return null;
   }
 
-  #deleteKeys(id: LeaseId): number {
-    const { store } = this.#parts;
-    const keys = this.#keys.get(id);
-    if (keys === undefined) return 0;
-    // The store detaches each key while it deletes it.
-    if (store.deletePrepared(id) === null) return store.deleteKeys([...namesOf(keys)]);
-    store.commit();
-    this.#keys.delete(id);
-    this.#sortedKeys.delete(id);
-    return keys.size;
+  /** Whether it has so many keys that their deletion is prepared. */
+  #isLarge(id: LeaseId): boolean {
+    let load = 0;
+    for (const { key } of this.#parts.store.leaseKeys.of(id)) {
+      load += 1 + key.length / nameBytesPerKey;
+      if (load > keysAtOnceMax) return true;
+    }
+    return false;
+  }
+
+  /** Ends a lease that exists. @returns the number of its keys, and the work to delete them */
+  #end(id: LeaseId): { readonly count: number; readonly load: number } {
+    const { store, groups, znodes } = this.#parts;
+    this.#table.delete(id);
+    const { count, nameBytes } = store.deleteLeaseKeys(id);
+    groups.release(id);
+    znodes.release(id);
+    return { count, load: count + nameBytes / nameBytesPerKey };
+  }
+
+  /** Ends some leases of keys with a time to live whose keys a large deletion has taken. */
+  #checkForKeys(): void {
+    if (this.#unchecked === null) return;
+    const ids = [this.#unchecked, ...this.list(this.#unchecked, checkedAtOnce)];
+    this.#unchecked = ids.length > checkedAtOnce ? (ids.pop() as LeaseId) : null;
+    for (const id of ids) this.detached(id);
+    this.dropUnused();
   }
 
   #doGrant(meta: ApplyMeta, { lease: id, ttlMillis: asked }: GrantLease): Reply {
@@ -342,6 +342,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
     const leaseMillis = Math.max(this.#time.leaseMillis, command.leaseMillis);
     this.#time = { uptimeMillis, leaseMillis };
     if (graceMillis > 0) this.#extend(leaseMillis, graceMillis);
+    this.#checkForKeys();
     const leases = this.#expire(leaseMillis);
     this.#parts.streams.expire(index, uptimeMillis);
     for (const part of this.#parts.timed) part.expire(uptimeMillis);
@@ -369,7 +370,7 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
       // Only the first one was prepared. The next entry begins with this one.
       if (ended > 0 && this.#isLarge(id)) break;
       keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
-      keys += this.revoke(id) as number;
+      keys += this.#end(id).load;
       ended += 1;
       if (keys >= keysAtOnceMax) break;
     }
@@ -386,14 +387,11 @@ export class Leases implements LeaseAttachments, StatePart<LeaseCommand, LeaseRo
   }
 }
 
-function* namesOf(versions: Iterable<Attached>): Generator<ByteText> {
-  for (const { key } of versions) yield key;
+function* namesOf(keys: Iterable<LeasedKey>): Generator<ByteText> {
+  for (const { key } of keys) yield key;
 }
 
-function* rowsOf(
-  time: LogTime & { readonly lastGiven: number },
-  leases: Iterable<Lease>,
-): Generator<LeaseRow> {
-  yield { kind: 'leaseTime', ...time };
+function* rowsOf(first: LeaseRow, leases: Iterable<Lease>): Generator<LeaseRow> {
+  yield first;
   yield* leases;
 }

@@ -8,8 +8,7 @@
  */
 
 import type { PutReply, Reply } from '../commands/commands.js';
-import { localTables } from '../store/tables.js';
-import type { OffsetIndexRow, StateRow, StoredRow, TimeIndexRow } from './state-rows.js';
+import type { OffsetIndexRow, StateRow, TimeIndexRow } from './state-rows.js';
 
 /** Yields the canonical form of `rows`. Both can be iterated only once. */
 export function* canonicalRows(rows: Iterator<StateRow>): Generator<StateRow> {
@@ -18,12 +17,8 @@ export function* canonicalRows(rows: Iterator<StateRow>): Generator<StateRow> {
     if (row.kind === 'runs') yield* singleRuns(row);
     else if (row.kind === 'marks') yield* singleMarks(row);
     else if (row.kind === 'reply') yield { kind: 'reply', reply: withoutWords(row.reply) };
-    else if (row.kind !== 'stored' || !isLocal(row)) yield row;
+    else yield row;
   }
-}
-
-function isLocal({ key }: StoredRow): boolean {
-  return localTables.includes(String.fromCharCode(key[0] as number));
 }
 
 const none = Uint32Array.of(0);

@@ -4,7 +4,7 @@
  * the machine creates and restores its own. Index, term, configuration and time are in the
  * snapshot's header, not in a row.
  *
- * Order: policy · tombstones · history · listings · alarms · leases · keys and their versions ·
+ * Order: policy · tombstones · history · listings · alarms · leases · the revisions of keys ·
  * sessions, each with its replies · time checkpoints · streams, each with the rows that belong to
  * it · consumer groups, each with its open records · delays · idempotency keys · roles and users ·
  * znodes · the rows of the store.
@@ -17,9 +17,6 @@ import type { Alarm, Listings } from '../commands/cluster-commands.js';
 import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
 import type { Deadline } from '../deadlines.js';
 import type { ZnodeRow } from '../znodes/znode-rows.js';
-
-/** Most bytes of a value in one row. The rest of a longer one follows in `valuePart` rows. */
-export const valuePartBytesMax = 32 * 1024;
 
 /** Most runs, marks or views in one row. */
 export const streamPartMax = 1024;
@@ -179,8 +176,10 @@ export type LeaseRow =
       readonly leaseMillis: number;
       /** The last id that the machine chose for a lease. */
       readonly lastGiven: number;
+      /** The first lease that may have lost its keys in a large deletion; null: none. */
+      readonly unchecked: LeaseId | null;
     }
-  /** A lease, by ascending id. Its keys are not here: their own rows contain the lease. A
+  /** A lease, by ascending id. Its keys are in the stored rows. A
    * `keyLease` was created for a key with a time to live. */
   | ({ readonly kind: 'lease' } & LeaseDeadline)
   | ({ readonly kind: 'keyLease' } & LeaseDeadline);
@@ -197,35 +196,19 @@ export interface RevisionGap {
   readonly before: number;
 }
 
-/** Rows of the key-value store. */
+/** Rows of the key-value store. Its data is in the stored rows. */
 export type KeyRow =
-  /** Always there, before the versions. */
+  /** Always there. */
   | {
       readonly kind: 'keys';
       readonly revision: number;
       readonly compactedRevision: number;
-      /** Number of live keys, and of changes since the compaction. */
+      /** Number of live keys, and of all changes ever made. */
       readonly live: number;
       readonly changes: number;
     }
   /** Only in a store that was imported. */
-  | ({ readonly kind: 'revisionGap' } & RevisionGap)
-  /** A version of a key, in the order of key-rows.ts, with the beginning of its value. */
-  | {
-      readonly kind: 'keyVersion';
-      readonly key: Uint8Array;
-      readonly createRevision: number;
-      readonly modRevision: number;
-      /** 0: the key was deleted. */
-      readonly version: number;
-      readonly lease: LeaseId;
-      readonly subRevision: number;
-      /** Length of the whole value. */
-      readonly valueBytes: number;
-      readonly part: Uint8Array;
-    }
-  /** The next part of the last version's value. */
-  | { readonly kind: 'valuePart'; readonly part: Uint8Array };
+  | ({ readonly kind: 'revisionGap' } & RevisionGap);
 
 /** A session, the least recently used first. A row for each of its stored replies follows. */
 export interface SessionRow {

@@ -23,8 +23,9 @@ type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null
 /** Estimated bytes in V8 of a changed row, without its key and value. */
 const changeCost = 160;
 
-/** `rowsIn` reads this many rows at a time, or about this many bytes. */
-const pageRows = 256;
+/** `rowsIn` reads one row at first, because many readers want no more. Then it reads more at a time,
+ * up to this many rows, or about this many bytes. */
+const pageRowsMax = 256;
 const pageBytes = 256 * 1024;
 
 /** Changes that the store does not have yet. */
@@ -127,6 +128,7 @@ export function* rowsIn(
   reader: RowReader,
   span: RowSpan,
 ): Generator<readonly [key: string, value: Uint8Array]> {
+  let pageRows = 1;
   for (let from: string | null = span.from; from !== null; ) {
     const page: (readonly [string, Uint8Array])[] = [];
     let bytes = 0;
@@ -138,6 +140,7 @@ export function* rowsIn(
       return from === null;
     });
     yield* page;
+    pageRows = Math.min(16 * pageRows, pageRowsMax);
   }
 }
 

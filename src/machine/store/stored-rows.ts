@@ -3,12 +3,12 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { RowReader } from '../../base/store.js';
+import type { RowReader, RowSpan } from '../../base/store.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import { StateRowError, type StoredRow } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
+import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
 import { type Rows, rowsIn } from './rows.js';
-import { allTables } from './tables.js';
+import { allTables, replicatedTables } from './tables.js';
 
 /** The rows of all tables, as a part of the state. */
 export class StoredRows implements StatePart<never, StoredRow> {
@@ -24,9 +24,12 @@ export class StoredRows implements StatePart<never, StoredRow> {
     assert(false, 'the store has no commands');
   }
 
-  freeze(): FrozenPart {
+  freeze(scope: FreezeScope): FrozenPart {
     const view = this.#rows.view();
-    return { rows: storedRows(view), done: () => view.release() };
+    return {
+      rows: storedRows(view, scope === 'all' ? [allTables] : replicatedTables),
+      done: () => view.release(),
+    };
   }
 
   restore(row: StoredRow): void {
@@ -39,8 +42,9 @@ export class StoredRows implements StatePart<never, StoredRow> {
   restored(): void {}
 }
 
-function* storedRows(view: RowReader): Generator<StoredRow> {
-  for (const [key, value] of rowsIn(view, allTables)) {
-    yield { kind: 'stored', key: textBytes(key), value };
+function* storedRows(view: RowReader, spans: readonly RowSpan[]): Generator<StoredRow> {
+  for (const span of spans) {
+    for (const [key, value] of rowsIn(view, span))
+      yield { kind: 'stored', key: textBytes(key), value };
   }
 }

@@ -9,8 +9,8 @@ import type { RowSpan } from '../../base/store.js';
 export const table = {
   /** The newest version of each key. */
   keys: 'k',
-  /** Ranges of neighbouring keys, with their numbers and sizes. */
-  keyRanges: 'c',
+  /** Sections of neighbouring keys, with their numbers and sizes. */
+  keySections: 'c',
   /** The changes of keys, in blocks. */
   history: 'h',
   /** Where each block of changes begins. */
@@ -23,9 +23,9 @@ export const table = {
 
 /** The rows of these tables depend on how far a server has removed old versions of keys. So they
  * differ between servers with equal states. The rows of all other tables must not. */
-export const localTables: readonly string[] = [
+const localTables: readonly string[] = [
   table.keys,
-  table.keyRanges,
+  table.keySections,
   table.history,
   table.historyIndex,
   table.leaseKeys,
@@ -42,6 +42,12 @@ export function withPrefix(prefix: string): RowSpan {
 
 /** All rows of a machine. Keys that begin with a character below "a" are left to its owner. */
 export const allTables: RowSpan = { from: 'a', end: null };
+
+/** The rows that are equal on servers with equal states. */
+export const replicatedTables: readonly RowSpan[] = Object.values(table)
+  .filter((letter) => !localTables.includes(letter))
+  .sort()
+  .map(withPrefix);
 
 /** A whole number of 64 bits as 8 characters. Numbers from 0 on keep their order. */
 export function numberKey(number: number | bigint): string {

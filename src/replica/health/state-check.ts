@@ -12,9 +12,11 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Reply } from '../../machine/commands/commands.js';
+import type { FrozenKeys } from '../../machine/keys/frozen-keys.js';
 import type { Machine } from '../../machine/machine.js';
 import { canonicalRows } from '../../machine/snapshot/canonical-rows.js';
 import { StateDigest } from '../../machine/snapshot/state-digest.js';
+import type { FrozenState } from '../../machine/snapshot/state-rows.js';
 import {
   comparedMembersOf,
   compareStates,
@@ -51,7 +53,7 @@ export interface StateCheckDeps {
   readonly log: Log;
   readonly selfPeerId: string;
   readonly core: Pick<RaftCore, 'status'>;
-  readonly machine: Pick<Machine, 'freeze'>;
+  readonly machine: Pick<Machine, 'freeze' | 'freezeKeys'>;
   readonly gossip: Pick<GossipOfMembers, 'record' | 'stateHash'>;
   /** Brings a command into the log. */
   readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
@@ -198,8 +200,9 @@ export class StateCheck {
 const workMillis = 2;
 const pauseMillis = 8;
 
-/** The most chunks of 64 KiB without a pause, even if the clock does not advance. */
-const chunksMax = 8;
+/** The most bytes without a pause, even if the clock does not advance, and between two looks at it. */
+const workBytesMax = 512 * 1024;
+const lookBytes = 32 * 1024;
 
 /**
  * Hashes the whole state of a machine at one entry, while the machine continues. It works on a
@@ -210,20 +213,26 @@ export class StateHashing {
   /** The entry whose state is hashed. */
   readonly index: Index;
   readonly #clock: Clock;
-  readonly #chunks: StateChunks;
+  /** Each yields how many bytes it has hashed. */
+  readonly #steps: Iterator<number>;
   readonly #digest = new StateDigest();
   readonly #done: (hash: string) => void;
   readonly #letGo: () => void;
   #timer: Timer | null = null;
 
   /** @param done receives the hash, 32 hexadecimal digits, in a later turn. */
-  constructor(machine: Pick<Machine, 'freeze'>, clock: Clock, done: (hash: string) => void) {
-    const { base, timeMillis, version, rows, done: letGo } = machine.freeze();
+  constructor(machine: StateCheckDeps['machine'], clock: Clock, done: (hash: string) => void) {
+    const frozen = machine.freeze('replicated');
+    const keys = machine.freezeKeys();
+    const { base, timeMillis, version } = frozen;
     this.index = base.index;
     this.#clock = clock;
-    this.#chunks = new StateChunks(canonicalRows(rows));
+    this.#steps = this.#hash(frozen, keys);
     this.#done = done;
-    this.#letGo = letGo;
+    this.#letGo = () => {
+      frozen.done();
+      keys.done();
+    };
     this.#digest.text(logBaseToJson(base));
     this.#digest.number(timeMillis);
     this.#digest.number(version);
@@ -240,16 +249,29 @@ export class StateHashing {
     this.#timer = this.#clock.after(pauseMillis, () => this.#work());
   }
 
+  *#hash(frozen: FrozenState, keys: FrozenKeys): Generator<number> {
+    const chunks = new StateChunks(canonicalRows(frozen.rows));
+    for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
+      this.#digest.bytes(chunk);
+      yield chunk.length;
+    }
+    // The store's file grows while a view is open, and the keys need none.
+    frozen.done();
+    yield* keys.addTo(this.#digest);
+  }
+
   #work(): void {
     const until = this.#clock.monotonicMillis() + workMillis;
-    for (let count = 0; count < chunksMax; count++) {
-      const chunk = this.#chunks.next();
-      if (chunk === null) {
+    for (let bytes = 0, lookAt = lookBytes; bytes < workBytesMax; ) {
+      const step = this.#steps.next();
+      if (step.done === true) {
         this.#letGo();
         return this.#done(this.#digest.hex());
       }
-      this.#digest.bytes(chunk);
+      bytes += step.value;
+      if (bytes < lookAt) continue;
       if (this.#clock.monotonicMillis() >= until) break;
+      lookAt = bytes + lookBytes;
     }
     this.#later();
   }

@@ -32,8 +32,8 @@ import type {
 } from '../api.js';
 import type { Member } from '../member.js';
 
-/** How many keys a range read scans in one turn of the event loop: about a millisecond. */
-const keysPerTurn = 5000;
+/** How many keys a range read scans in one turn of the event loop: a millisecond or two. */
+const keysPerTurn = 1000;
 
 export interface LocalReadsDeps {
   readonly clock: Clock;
@@ -133,7 +133,8 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
     consistency: Consistency,
     answer: (outcome: Outcome<KeysRead>) => void,
   ): void {
-    this.#behindBarrier(consistency, answer, ({ machine }) => {
+    this.#behindBarrier(consistency, answer, (member) => {
+      const { machine, pageHolds } = member;
       const { revision } = machine;
       const reported = (result: KeyResult | ErrorInfo): void => {
         if ('code' in result) {
@@ -143,18 +144,21 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
           return answer({ ok: false, error: result });
         }
         assert(result.kind === 'range' || result.kind === 'txn', 'a question writes nothing');
+        if (op.op === 'range' && op.page !== undefined && result.kind === 'range') {
+          pageHolds.pageRead(op.revision || revision, op.page, result.more);
+        }
         answer({ ok: true, value: { revision, result } });
       };
       if (op.op === 'txn') reported(machine.readKeys(op));
-      else this.#scan(machine.scanKeys(op), reported);
+      else this.#scan(member, machine.scanKeys(op), reported);
     });
   }
 
   /** Scans a long range in several turns, so that the event loop can run in between. */
-  #scan(scan: KeyScan, reported: (result: RangeResult | ErrorInfo) => void): void {
-    const result = scan.step(keysPerTurn);
+  #scan(member: Member, scan: KeyScan, reported: (result: RangeResult | ErrorInfo) => void): void {
+    const result = member.stopped ?? scan.step(keysPerTurn);
     if (result !== null) reported(result);
-    else this.#deps.clock.afterTurn(() => this.#scan(scan, reported));
+    else this.#deps.clock.afterTurn(() => this.#scan(member, scan, reported));
   }
 
   lease(

@@ -183,7 +183,7 @@ const noKeys = { keys: [], more: false } as const;
 function keysOf(state: LeaseState): Pick<LeaseStatus, 'keys' | 'more'> {
   const keys: Uint8Array[] = [];
   let bytes = 0;
-  for (const key of [...state.keys].sort()) {
+  for (const key of state.keys) {
     bytes += key.length + keyOverheadBytes;
     if (bytes > keysBytesMax) return { keys, more: true };
     keys.push(textBytes(key));

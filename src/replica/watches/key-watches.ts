@@ -10,8 +10,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { ChangeBook } from '../../machine/keys/key-history.js';
-import { compactedAway, gapFault } from '../../machine/keys/key-values.js';
+import { compactedAway, gapFault, type KeyBook } from '../../machine/keys/key-values.js';
 import type { WatchRequest } from '../../wire/client/client-messages.js';
 import type { ClientWatches, WatchListener } from '../api.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
@@ -30,7 +29,7 @@ const behindReportedMax = 1000;
 export interface KeyWatchesDeps {
   readonly clock: Clock;
   /** The changes that this server has applied; null while it is in no cluster. */
-  readonly book: () => ChangeBook | null;
+  readonly book: () => KeyBook | null;
   /** Why no watch can begin here now; null when it can. */
   readonly error: () => ErrorInfo | null;
 }
@@ -45,6 +44,8 @@ export class KeyWatches {
   #catchingUp: WatcherGroup | null = null;
   readonly #queue: KeyWatch[] = [];
   #isAwake = false;
+  /** Ends the hold on the changes that the live group has not reported. */
+  #release: (() => void) | undefined;
 
   constructor(deps: KeyWatchesDeps) {
     this.#deps = deps;
@@ -106,7 +107,7 @@ export class KeyWatches {
     });
   }
 
-  #work(book: ChangeBook): void {
+  #work(book: KeyBook): void {
     const { clock } = this.#deps;
     const isLive = this.#live.go(book, new TimeSlice(clock, timeSliceMillis));
     const isCaughtUp = this.#catchUp(book, new TimeSlice(clock, timeSliceMillis));
@@ -115,7 +116,7 @@ export class KeyWatches {
   }
 
   /** @returns false when the time slice ended before all watches had caught up. */
-  #catchUp(book: ChangeBook, timeSlice: TimeSlice): boolean {
+  #catchUp(book: KeyBook, timeSlice: TimeSlice): boolean {
     while (this.#catchingUp !== null || this.#queue.length > 0) {
       const group = this.#catchingUp ?? this.#nextGroup(book);
       this.#catchingUp = group;
@@ -129,7 +130,7 @@ export class KeyWatches {
   }
 
   /** Makes a group of waiting watches, which starts at the lowest of their positions. */
-  #nextGroup(book: ChangeBook): WatcherGroup {
+  #nextGroup(book: KeyBook): WatcherGroup {
     const batch = this.#queue.splice(0, watchesTogether);
     for (const watch of batch) {
       // Its client has seen changes that this store does not have.
@@ -149,7 +150,7 @@ export class KeyWatches {
   }
 
   /** Ends the watches whose position was compacted. */
-  #dropLost(group: WatcherGroup, { compactedRevision }: ChangeBook): void {
+  #dropLost(group: WatcherGroup, { compactedRevision }: KeyBook): void {
     if (group.next >= compactedRevision) return;
     for (const watch of group.disband()) {
       if (watch.next >= compactedRevision) group.add(watch);
@@ -159,7 +160,7 @@ export class KeyWatches {
   }
 
   /** Moves a watch that has caught up to the live group, which is not ahead of it. */
-  #join(watch: KeyWatch, { revision }: ChangeBook): void {
+  #join(watch: KeyWatch, { revision }: KeyBook): void {
     watch.owner.behind.delete(watch);
     // An empty group has nothing to report about earlier changes.
     if (this.#live.index.size === 0) this.#live.skipTo(revision + 1);
@@ -168,8 +169,9 @@ export class KeyWatches {
 
   /** Protects the changes that the live group still has to report from compaction. */
   #keep(): void {
-    const isIdle = this.#live.index.size === 0;
-    this.#deps.book()?.keepFrom(isIdle ? Number.POSITIVE_INFINITY : this.#live.next);
+    this.#release?.();
+    this.#release =
+      this.#live.index.size === 0 ? undefined : this.#deps.book()?.hold(this.#live.next);
   }
 }
 

@@ -10,8 +10,11 @@
 
 import type { Clock } from '../../base/clock.js';
 import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
-import type { ChangeBook, HistoryView, KeyChange } from '../../machine/keys/key-history.js';
-import { type KeyVersion, keyValueOf, versionAt } from '../../machine/keys/key-version.js';
+import { type KeyChange, originOf } from '../../machine/keys/key-history.js';
+import type { KeyReader } from '../../machine/keys/key-reader.js';
+import type { KeySpan } from '../../machine/keys/key-span.js';
+import type { KeyBook } from '../../machine/keys/key-values.js';
+import type { KeyVersion } from '../../machine/keys/key-version.js';
 import { watchedBytes } from '../../wire/client/client-codec.js';
 import type { WatchRequest, WatchRow } from '../../wire/client/client-messages.js';
 import type { WatchListener } from '../api.js';
@@ -22,7 +25,7 @@ import { behindAllKeys, type Watcher, WatchIndex } from './watch-index.js';
 const partBytesMax = 1024 * 1024;
 
 /** How many changes are checked for one watch before it is the next one's turn. */
-const changesAtOnce = 4096;
+const changesAtOnce = 1024;
 
 /** Work between two checks of the clock: about 100 microseconds. */
 const workBetweenLooks = 32;
@@ -52,10 +55,9 @@ export class TimeSlice {
 
 /** The changes of one revision. */
 interface Revision {
-  readonly history: HistoryView;
-  /** Position of the first change, and that behind the last. */
+  readonly reader: KeyReader;
+  /** Position of the first change. */
   readonly first: number;
-  readonly end: number;
 }
 
 /** The first and the last change of a revision that concern a watch, as offsets in the revision. */
@@ -122,13 +124,13 @@ export class WatcherGroup {
   }
 
   /** Continues along the history. @returns true at its end, false when the time slice has ended. */
-  go(book: ChangeBook, timeSlice: TimeSlice): boolean {
-    const { history } = book;
-    let first = history.placeOf(this.#next);
-    while (first < history.length && this.index.size > 0) {
-      this.skipTo(history.at(first).now.modRevision);
-      const end = this.#look(history, first, timeSlice);
-      if (end === null || !this.#report({ history, first, end }, timeSlice)) return false;
+  go(book: KeyBook, timeSlice: TimeSlice): boolean {
+    const { history, reader } = book;
+    let first = this.index.size > 0 ? history.positionOf(this.#next) : history.end;
+    while (first < history.end && this.index.size > 0) {
+      this.skipTo(originOf(history.entryAt(first)).modRevision);
+      const end = this.#look(book, first, timeSlice);
+      if (end === null || !this.#report({ reader, first }, timeSlice)) return false;
       this.#single = null;
       this.skipTo(this.#next + 1);
       first = end;
@@ -138,11 +140,18 @@ export class WatcherGroup {
   }
 
   /** Finds the watches of the revision. @returns the position behind it; null when not finished. */
-  #look(history: HistoryView, first: number, timeSlice: TimeSlice): number | null {
+  #look({ history, reader }: KeyBook, first: number, timeSlice: TimeSlice): number | null {
     for (;;) {
       const offset = this.#looked;
-      const now = first + offset < history.length ? history.at(first + offset).now : null;
-      if (now === null || now.modRevision > this.#next) return first + offset;
+      const position = first + offset;
+      const entry = position < history.end ? history.entryAt(position) : null;
+      if (entry === null || originOf(entry).modRevision > this.#next) return position;
+      // The keys of a large deletion are read only if a watch may want one.
+      if (!('now' in entry) && entry.position === position && !this.#watches(entry.span)) {
+        this.#looked += entry.count;
+        continue;
+      }
+      const { now } = 'now' in entry ? entry : reader.changeAt(position);
       this.index.find(now.key, (watch) => {
         if (!watch.wants(now, offset)) return;
         const interval = this.#concerned.get(watch);
@@ -154,19 +163,27 @@ export class WatcherGroup {
     }
   }
 
+  /** Whether any watch has a key in a span. */
+  #watches({ from, end }: KeySpan): boolean {
+    return this.index.all().some((watch) => {
+      return watch.hasKey(from) || (watch.from >= from && (end === null || watch.from < end));
+    });
+  }
+
   /** Notifies the watches of the revision. @returns false when the time slice has ended. */
   #report(revision: Revision, timeSlice: TimeSlice): boolean {
     for (const [watch, interval] of this.#concerned) {
       // If more is left for it, `#reportOne` adds the watch again, behind the others.
       this.#concerned.delete(watch);
       const bytes = this.#reportOne(watch, revision, interval);
-      if (timeSlice.did(1 + bytes / bytesPerWork)) return false;
+      if (timeSlice.did(1 + bytes / bytesPerWork + (interval.last - interval.first) / 16))
+        return false;
     }
     return true;
   }
 
   /** Sends a watch one message, if it can receive one now. @returns its size, bytes. */
-  #reportOne(watch: KeyWatch, { history, first }: Revision, interval: Interval): number {
+  #reportOne(watch: KeyWatch, { reader, first }: Revision, interval: Interval): number {
     if (!watch.mayBeReported) {
       this.index.remove(watch);
       watch.reached(this.#next, interval.first);
@@ -175,16 +192,16 @@ export class WatcherGroup {
       return 0;
     }
     if (interval.first === interval.last) {
-      return this.#reportSingle(watch, history.at(first + interval.first));
+      return this.#reportSingle(watch, reader, reader.changeAt(first + interval.first));
     }
     const rows: WatchRow[] = [];
     let bytes = 0;
     let at = interval.first;
     const last = Math.min(interval.last, at + changesAtOnce - 1);
     for (; at <= last; at++) {
-      const change = history.at(first + at);
+      const change = reader.changeAt(first + at);
       if (!watch.hasKey(change.now.key) || !watch.wants(change.now, at)) continue;
-      const more = rowsOf(change, watch.previous);
+      const more = rowsOf(reader, change, watch.previous);
       const moreBytes = more.reduce((sum, row) => sum + watchedBytes(row), 0);
       if (rows.length > 0 && bytes + moreBytes > partBytesMax) break;
       rows.push(...more);
@@ -198,12 +215,13 @@ export class WatcherGroup {
   }
 
   /** Sends a watch the only change of the revision that concerns it. @returns its size, bytes. */
-  #reportSingle(watch: KeyWatch, change: KeyChange): number {
+  #reportSingle(watch: KeyWatch, reader: KeyReader, change: KeyChange): number {
     const { now } = change;
     const { previous, owner } = watch;
     const last = this.#single;
-    const isSame = last !== null && last.now === now && last.previous === previous;
-    const single = isSame ? last : { now, previous, rows: rowsOf(change, previous), owner };
+    const isSame =
+      last !== null && last.now.position === now.position && last.previous === previous;
+    const single = isSame ? last : { now, previous, rows: rowsOf(reader, change, previous), owner };
     this.#single = single;
     const { rows } = single;
     const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), 0);
@@ -232,11 +250,12 @@ export class WatcherGroup {
 }
 
 /** The change, and the previous value if that is requested and known. */
-function rowsOf({ now, before }: KeyChange, withPrevious: boolean): readonly WatchRow[] {
-  const row: WatchRow = { kind: now.isLive ? 'put' : 'delete', pair: keyValueOf(now) };
+function rowsOf(reader: KeyReader, change: KeyChange, withPrevious: boolean): readonly WatchRow[] {
+  const { now } = change;
+  const row: WatchRow = { kind: now.version > 0 ? 'put' : 'delete', pair: reader.keyValueOf(now) };
   // If a transaction has put the key and deleted it, the value before the transaction counts.
-  const previous = withPrevious && before !== null && versionAt(before, now.modRevision - 1);
-  return previous ? [row, { kind: 'previous', pair: keyValueOf(previous) }] : [row];
+  const previous = withPrevious && reader.beforeRevision(change);
+  return previous ? [row, { kind: 'previous', pair: reader.keyValueOf(previous) }] : [row];
 }
 
 /** The client of a watch. */
@@ -289,10 +308,10 @@ export class KeyWatch implements Watcher {
   }
 
   /** Whether it needs this change, the `offset`th of its revision. */
-  wants({ modRevision, isLive }: KeyVersion, offset: number): boolean {
+  wants({ modRevision, version }: KeyVersion, offset: number): boolean {
     if (modRevision < this.next) return false;
     if (modRevision === this.next && offset < this.skipped) return false;
-    return this.only === null || (this.only === 'put') === isLive;
+    return this.only === null || (this.only === 'put') === version > 0;
   }
 
   /** Whether it watches this key. */

@@ -1,7 +1,7 @@
 /**
- * Makes a bbolt file (bolt-format.ts): the meta pages, then for each bucket its leaves and its
- * branches. The meta pages point to the end, so a first pass only counts pages. Memory: one page,
- * and the first key of each leaf.
+ * Makes a bbolt file (bolt-format.ts): the meta pages, then the pages of each bucket, each branch
+ * after its children. The meta pages point to the end, so a first pass only counts pages. Memory:
+ * one page for each level of the tree.
  */
 
 import { assert } from '../../base/assert.js';
@@ -23,8 +23,9 @@ const freeListPage = 2;
 /** Most children of a branch. With the keys of etcd, they fit into one page. */
 const childrenMax = 100;
 
-/** The entries of each bucket by its name, sorted by their keys. They are read twice. */
-export type Buckets = Readonly<Record<string, Iterable<BoltEntry>>>;
+/** The entries of each bucket by its name, sorted by their keys. They are read twice. Null: there
+ * is none yet, but the caller may pause. */
+export type Buckets = Readonly<Record<string, Iterable<BoltEntry | null>>>;
 
 /** Bytes of a file, and how many follow them. */
 export interface FilePart {
@@ -44,8 +45,8 @@ export function* boltPages(buckets: Buckets): Generator<FilePart | null> {
   ];
   for (const pages of [first, new Pages().ofBuckets(buckets)]) {
     for (const bytes of pages) {
-      remaining -= bytes.length;
-      yield { bytes, remaining };
+      remaining -= bytes?.length ?? 0;
+      yield bytes && { bytes, remaining };
     }
   }
   assert(remaining === 0, 'both passes have the same entries');
@@ -62,7 +63,7 @@ class Pages {
   count = freeListPage + 1;
   #root = 0;
 
-  *ofBuckets(buckets: Buckets): Generator<Buffer> {
+  *ofBuckets(buckets: Buckets): Generator<Buffer | null> {
     const entries: BoltEntry[] = [];
     for (const name of Object.keys(buckets).sort()) {
       const value = Buffer.alloc(headBytes);
@@ -86,31 +87,39 @@ class Pages {
   }
 
   /** @returns the id of its root. */
-  *#tree(entries: Iterable<BoltEntry>): Generator<Buffer, number> {
-    let level: Child[] = [];
+  *#tree(entries: Iterable<BoltEntry | null>): Generator<Buffer | null, number> {
+    /** For each level of the tree, the pages that have no parent yet. */
+    const levels: Child[][] = [];
     let leaf: BoltEntry[] = [];
     let length = headBytes;
     for (const entry of entries) {
+      if (entry === null) {
+        yield null;
+        continue;
+      }
       if (leaf.length > 0 && length + bytesOf(entry) > pageBytes) {
-        level.push(yield* this.#leaf(leaf, 0));
+        yield* this.#add(levels, 0, yield* this.#leaf(leaf, 0));
         leaf = [];
         length = headBytes;
       }
       leaf.push(entry);
       length += bytesOf(entry);
     }
-    level.push(yield* this.#leaf(leaf, 0));
-    while (level.length > 1) {
-      const children = level;
-      // Branches of equal size, because bbolt requires at least two children of each.
-      const branches = Math.ceil(children.length / childrenMax);
-      const startOf = (branch: number): number => Math.floor((branch * children.length) / branches);
-      level = [];
-      for (let i = 0; i < branches; i++) {
-        level.push(yield* this.#branch(children.slice(startOf(i), startOf(i + 1))));
-      }
+    yield* this.#add(levels, 0, yield* this.#leaf(leaf, 0));
+    for (let level = 0; ; level++) {
+      const children = levels[level] as Child[];
+      if (children.length === 1) return (children[0] as Child).id;
+      yield* this.#add(levels, level + 1, yield* this.#branch(children));
     }
-    return (level[0] as Child).id;
+  }
+
+  /** Adds a page to a level. It leaves two of a full one, because bbolt requires at least two
+   * children of each branch. */
+  *#add(levels: Child[][], level: number, child: Child): Generator<Buffer> {
+    levels[level] ??= [];
+    const children = levels[level];
+    if (children.push(child) <= childrenMax) return;
+    yield* this.#add(levels, level + 1, yield* this.#branch(children.splice(0, childrenMax - 1)));
   }
 
   #leaf(entries: readonly BoltEntry[], flags: number): Generator<Buffer, Child> {

@@ -1,19 +1,17 @@
 /**
  * Shows a state as etcd would store it (etcd-file.ts): as a snapshot file, and as the hash of its
  * keys. Both are made in small steps from a frozen state, so a server can go on meanwhile. Memory:
- * about 20 bytes for each key and lease.
+ * at most 32 MiB, and 8 bytes for each lease.
  */
 
 import { createHash } from 'node:crypto';
-import sortedBTree from 'sorted-btree';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { EtcdStorage, Steps } from '../../front/etcd/etcd-context.js';
 import { KeyValue } from '../../front/etcd/etcd-messages.js';
 import { ProtobufWriter } from '../../grpc/protobuf.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
-import { type RetainedKeys, retainedVersions } from '../../machine/keys/key-rows.js';
+import type { FrozenKeys } from '../../machine/keys/frozen-keys.js';
 import type { KeyVersion } from '../../machine/keys/key-version.js';
-import { storedValue } from '../../machine/keys/value-blocks.js';
 import type { StateRow } from '../../machine/snapshot/state-rows.js';
 import type { StateView } from '../../replica/api.js';
 import type { BoltEntry } from './bolt-format.js';
@@ -57,7 +55,7 @@ function* snapshot(state: StateView): Steps<FilePart> {
 }
 
 /** It reads `state` only before its first step ends, because the state changes afterwards. */
-function* bucketsOf(state: StateView, keys: RetainedKeys): Generator<null, Buckets> {
+function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets> {
   const value = positionOf(keys.compactedRevision, 0, false);
   const compactions = keys.compactedRevision === 0 ? [] : compactionNames;
   const small = {
@@ -66,50 +64,32 @@ function* bucketsOf(state: StateView, keys: RetainedKeys): Generator<null, Bucke
     meta: compactions.map((name) => ({ key: Buffer.from(name), value })),
   };
   const lease = yield* leaseEntries(state.leases.freeze().rows);
-  const versions = yield* byAge(keys);
-  return { ...small, lease, key: { [Symbol.iterator]: () => keyEntries(keys, versions) } };
+  return { ...small, lease, key: { [Symbol.iterator]: () => keyEntries(keys) } };
 }
 
-/** Sorts all versions by their positions. The result can be read more than once. */
-function* byAge(keys: RetainedKeys): Generator<null, Iterable<KeyVersion>> {
-  const { compactedRevision, history } = keys;
-  const old = new sortedBTree.default<KeyVersion, undefined>(undefined, (a, b) => {
-    return a.modRevision - b.modRevision || a.subRevision - b.subRevision;
-  });
-  for (const version of retainedVersions(keys)) {
-    if (version.modRevision < compactedRevision) old.set(version, undefined);
-    yield null;
-  }
-  return {
-    *[Symbol.iterator]() {
-      yield* old.keys();
-      for (let at = history.placeOf(compactedRevision); at < history.length; at++) {
-        yield history.at(at).now;
-      }
-    },
-  };
-}
-
-function* keyEntries(keys: RetainedKeys, versions: Iterable<KeyVersion>): Generator<BoltEntry> {
+/** All versions that may still be read or watched, by their positions. Null: none yet. */
+function* keyEntries(keys: FrozenKeys): Generator<BoltEntry | null> {
+  const { revision, compactedRevision } = keys;
   const writer = new ProtobufWriter();
-  let revision = 1;
-  for (const version of versions) {
-    revision = version.modRevision;
-    yield entryOf(version, writer);
+  for (const version of keys.byAge(compactedRevision, compactedRevision)) {
+    yield version && entryOf(keys, version, writer);
+  }
+  let last = Math.max(1, compactedRevision);
+  for (const { now } of keys.changes(compactedRevision, revision)) {
+    last = now.modRevision;
+    yield entryOf(keys, now, writer);
   }
   // etcd continues after its last change or compaction. The deletion of no key moves it further.
-  if (keys.revision > Math.max(revision, keys.compactedRevision)) {
-    yield { key: positionOf(keys.revision, 0, true), value: new Uint8Array(0) };
-  }
+  if (revision > last) yield { key: positionOf(revision, 0, true), value: new Uint8Array(0) };
 }
 
-function entryOf(stored: KeyVersion, writer: ProtobufWriter): BoltEntry {
+function entryOf({ reader }: FrozenKeys, stored: KeyVersion, writer: ProtobufWriter): BoltEntry {
   const { createRevision: create_revision, modRevision: mod_revision, version, lease } = stored;
-  const key = textBytes(stored.key);
-  const pair = { key, create_revision, mod_revision, version, value: storedValue(stored), lease };
+  const [key, value] = [textBytes(stored.key), reader.valueOf(stored)];
+  const pair = { key, create_revision, mod_revision, version, value, lease };
   return {
-    key: positionOf(mod_revision, stored.subRevision, !stored.isLive),
-    value: writer.encode(KeyValue, stored.isLive ? pair : { key }),
+    key: positionOf(mod_revision, stored.subRevision, version === 0),
+    value: writer.encode(KeyValue, version > 0 ? pair : { key }),
   };
 }
 
@@ -142,31 +122,22 @@ function* leaseEntries(rows: Iterable<StateRow>): Generator<null, Iterable<BoltE
 function* hash(state: StateView, revision: number): Steps<number> {
   const keys = state.freezeKeys();
   try {
-    const { compactedRevision, history } = keys;
-    const end = history.placeOf(revision + 1);
-    let live = keys.tree.live;
-    for (let at = end; at < history.length; at++) {
-      const { now, before } = history.at(at);
-      live += Number(before?.isLive === true) - Number(now.isLive);
-      yield null;
-    }
-    const replaced = new Set<KeyVersion>();
-    const replacedUntil = live > 0 ? end : history.placeOf(compactedRevision + 1);
-    for (let at = history.placeOf(compactedRevision); at < replacedUntil; at++) {
-      const { before } = history.at(at);
-      if (before !== null && before.modRevision <= compactedRevision) replaced.add(before);
+    const { compactedRevision } = keys;
+    let liveAt = compactedRevision;
+    for (const version of keys.keysAt(revision)) {
+      if (version !== null) liveAt = revision;
+      if (version !== null) break;
       yield null;
     }
     const writer = new ProtobufWriter();
     let crc = crc32c(Buffer.from('key'), 0);
-    for (const version of yield* byAge(keys)) {
-      if (version.modRevision > revision) break;
-      if (version.modRevision > compactedRevision || (version.isLive && !replaced.has(version))) {
-        const { key, value } = entryOf(version, writer);
-        crc = crc32c(value, crc32c(key, crc));
-      }
-      yield null;
-    }
+    const add = (version: KeyVersion | null): null => {
+      const entry = version && entryOf(keys, version, writer);
+      if (entry !== null) crc = crc32c(entry.value, crc32c(entry.key, crc));
+      return null;
+    };
+    for (const version of keys.byAge(liveAt, compactedRevision + 1)) yield add(version);
+    for (const { now } of keys.changes(compactedRevision + 1, revision)) yield add(now);
     yield crc;
   } finally {
     keys.done();

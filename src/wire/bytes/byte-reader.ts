@@ -15,7 +15,8 @@ const highMax = 0x1f_ffff;
 /** A reader over bytes start … end−1 of an array. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
-  readonly #view: DataView;
+  /** Created when it is needed: it takes longer than reading a small row. */
+  #numbers: DataView | null = null;
   readonly #end: number;
   #at: number;
 
@@ -24,7 +25,6 @@ export class ByteReader {
       throw new WireError(`cannot read ${start} … ${end} of ${bytes.length} bytes`);
     }
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#at = start;
     this.#end = end;
   }
@@ -37,6 +37,23 @@ export class ByteReader {
   /** Bytes not read yet. */
   get remaining(): number {
     return this.#end - this.#at;
+  }
+
+  get #view(): DataView {
+    const bytes = this.#bytes;
+    this.#numbers ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    return this.#numbers;
+  }
+
+  /** See `ByteWriter.varint`. */
+  varint(): number {
+    let value = 0;
+    for (let unit = 1; unit < 2 ** 56; unit *= 0x80) {
+      const byte = this.u8();
+      value += (byte & 0x7f) * unit;
+      if (byte < 0x80 && value <= Number.MAX_SAFE_INTEGER) return value;
+    }
+    throw new WireError(`a number before byte ${this.#at} is above 2^53 - 1`);
   }
 
   u8(): number {

@@ -48,6 +48,12 @@ export class ByteWriter {
     return done;
   }
 
+  /** Returns everything since the last `finish`, and continues the message. The view changes only
+   * if `discard` follows. */
+  unfinished(): Uint8Array {
+    return this.#bytes.subarray(this.#start, this.#at);
+  }
+
   /** Forgets everything since the last `finish`. */
   discard(): void {
     this.#at = this.#start;
@@ -99,6 +105,25 @@ export class ByteWriter {
     this.ensure(8);
     this.#view.setBigInt64(this.#at, BigInt(value), true);
     this.#at += 8;
+  }
+
+  /** A whole number in 0 … 2⁵³−1, in one to eight bytes of seven bits, the lowest first (LEB128). */
+  varint(value: number): void {
+    checkRange(value, Number.MAX_SAFE_INTEGER);
+    this.ensure(8);
+    const into = this.#bytes;
+    let rest = value;
+    // The operator takes the low bits of any safe integer, but a shift would lose the high ones.
+    for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) into[this.#at++] = (rest & 0x7f) | 0x80;
+    into[this.#at++] = rest;
+  }
+
+  /** A string of characters up to U+00FF, one byte each, without a length. */
+  latin1(value: string): void {
+    this.ensure(value.length);
+    const into = this.#bytes;
+    for (let i = 0; i < value.length; i++) into[this.#at + i] = value.charCodeAt(i);
+    this.#at += value.length;
   }
 
   /** Bytes without a length: the reader must know it. */

@@ -1,0 +1,258 @@
+/**
+ * The newest version of each key, in the table `keys`, and the long values of all versions, in the
+ * table `values` by their positions. A deleted key keeps its row until its deletion is compacted,
+ * because readers of the past find the older versions through it.
+ *
+ * A large deletion changes no row. It adds a tombstone to the sections of its keys
+ * (key-sections.ts), as RocksDB's DeleteRange does.
+ *
+ * Invariant: the totals of a section are those of its rows that are neither a deletion nor covered
+ * by a tombstone.
+ */
+
+import type { RowSpan } from '../../base/store.js';
+import { StoreDamageError } from '../../base/store.js';
+import { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import type { ByteText } from '../commands/byte-text.js';
+import type { Rows } from '../store/rows.js';
+import { numberKey, table, withPrefix } from '../store/tables.js';
+import {
+  deletedBy,
+  KeySections,
+  type KeyTotals,
+  overlap,
+  type RangeTombstone,
+  type Section,
+  sizeOf,
+} from './key-sections.js';
+import type { KeySpan } from './key-span.js';
+import { bytesOf, decodeVersion, isLive, type KeyVersion, writeVersion } from './key-version.js';
+
+/** Small rows share buffers of this size, bytes. */
+const slabBytes = 16 * 1024;
+
+/** A section is sparse if most of its rows, and this share of a full one, are of deleted keys. */
+const sparseShare = 16;
+
+/** A version of a key, and whether a large deletion has ended it. */
+export interface StoredVersion {
+  readonly version: KeyVersion;
+  /** The position of that deletion; 0: there was none. */
+  readonly deletedAt: number;
+}
+
+/** The version, if it is a key that still exists; else null. */
+export function liveOf(stored: StoredVersion | null): KeyVersion | null {
+  return stored?.deletedAt === 0 && isLive(stored.version) ? stored.version : null;
+}
+
+/** The index of one store. */
+export class KeyIndex {
+  readonly sections: KeySections;
+  readonly #rows: Rows;
+  readonly #sectionSizeMax: number;
+  readonly #writer = new ByteWriter(slabBytes, 256);
+  #totals: KeyTotals = { count: 0, bytes: 0 };
+
+  /** @param sectionSizeMax a larger section is split */
+  constructor(rows: Rows, sectionSizeMax: number) {
+    this.#rows = rows;
+    this.#sectionSizeMax = sectionSizeMax;
+    this.sections = new KeySections(rows);
+  }
+
+  /** The totals of all live keys. */
+  get totals(): Readonly<KeyTotals> {
+    return this.#totals;
+  }
+
+  /** Reads the sections of a restored store. */
+  load(): void {
+    this.#totals = this.sections.load();
+  }
+
+  /** The newest version of a key; null: it has no row. */
+  find(key: ByteText): StoredVersion | null {
+    const row = this.#rows.get(table.keys + key);
+    return row === null ? null : stored(this.sections.of(key), key, row);
+  }
+
+  /** Passes the newest versions of a span to `take`, until it returns false. */
+  scan(
+    span: KeySpan,
+    direction: 'ascending' | 'descending',
+    take: (newest: StoredVersion) => boolean,
+  ): void {
+    this.#rows.scan(rowsOf(span), direction, (rowKey, row) => {
+      const key = rowKey.slice(1);
+      return take(stored(this.sections.of(key), key, row));
+    });
+  }
+
+  /** The value of a version that is not compacted. Never write to it. */
+  valueOf({ inline, position }: KeyVersion): Uint8Array {
+    const value = inline ?? this.#rows.get(table.values + numberKey(position));
+    if (value === null) throw new StoreDamageError(`the value of change ${position} is missing`);
+    return value;
+  }
+
+  /** The totals of the live keys of a span. */
+  measure(span: KeySpan): KeyTotals {
+    const totals = { count: 0, bytes: 0 };
+    for (const section of this.sections.within(span)) {
+      if (section.count === 0) continue;
+      const part = overlap(span, section);
+      const isWhole = part.from === section.from && part.end === section.end;
+      const { count, bytes } = isWhole ? section : this.#sum(part);
+      totals.count += count;
+      totals.bytes += bytes;
+    }
+    return totals;
+  }
+
+  /**
+   * Makes a version the newest of its key.
+   * @param previous what `find` returns for the key
+   * @returns the version with a copy of its short value, so that `value` may change afterwards
+   */
+  write(now: KeyVersion, value: Uint8Array, previous: StoredVersion | null): KeyVersion {
+    const { key, position } = now;
+    const writer = this.#writer;
+    if (now.inline === null) {
+      writer.raw(value);
+      this.#rows.put(table.values + numberKey(position), writer.finish());
+    }
+    writeVersion(writer, now);
+    const row = writer.finish();
+    this.#rows.put(table.keys + key, row);
+    const before = liveOf(previous);
+    const exists = now.version > 0;
+    const count = Number(exists) - Number(before !== null);
+    const bytes = (exists ? bytesOf(now) : 0) - (before === null ? 0 : bytesOf(before));
+    if (count !== 0 || bytes !== 0 || previous === null) {
+      const section = this.sections.of(key);
+      this.#add(section, { count, bytes }, position);
+      if (previous === null) section.size += sizeOf(key);
+      if (this.#isToSplit(section)) this.#halve(section);
+    }
+    return decodeVersion(key, row);
+  }
+
+  /** Deletes all keys of a span. */
+  deleteSpan(span: KeySpan, position: number): void {
+    for (const border of [span.from, span.end]) if (border !== null) this.#splitAt(border);
+    for (const section of this.sections.within(span)) {
+      if (section.count > 0) this.deleteIn(section, { position, lease: 0 }, section);
+    }
+  }
+
+  /** Adds a tombstone to a section. @param deleted the totals of the keys that it deletes */
+  deleteIn(section: Section, tombstone: RangeTombstone, { count, bytes }: KeyTotals): void {
+    if (section.tombstones.at(-1) !== tombstone) {
+      section.tombstones = [...section.tombstones, tombstone];
+    }
+    this.#add(section, { count: -count, bytes: -bytes }, tombstone.position);
+  }
+
+  /** Removes the row of a deleted key. */
+  remove(key: ByteText): void {
+    const section = this.sections.of(key);
+    this.#rows.delete(table.keys + key);
+    section.size -= sizeOf(key);
+    this.#shrunk(section);
+  }
+
+  /** Removes the row of a long value. */
+  removeValue({ inline, position }: KeyVersion): void {
+    if (inline === null) this.#rows.delete(table.values + numberKey(position));
+  }
+
+  /** Removes the oldest tombstone of a section. The rows that it covers must be gone. */
+  removeTombstone(section: Section): void {
+    section.tombstones = section.tombstones.slice(1);
+    this.#shrunk(section);
+  }
+
+  #add(section: Section, { count, bytes }: KeyTotals, position: number): void {
+    section.count += count;
+    section.bytes += bytes;
+    if (count < 0) section.deletedAt = position;
+    this.#totals.count += count;
+    this.#totals.bytes += bytes;
+    this.sections.changed(section);
+  }
+
+  /** Whether a section is too large, or has so many rows of deleted keys that they slow down its
+   * readers. The queue of a lock leaves many such rows. Sections with nothing else are skipped. */
+  #isToSplit({ size, count }: Section): boolean {
+    const others = size - count;
+    const isSparse = count > 0 && others >= Math.max(count, this.#sectionSizeMax / sparseShare);
+    return isSparse || size > this.#sectionSizeMax;
+  }
+
+  /** Splits a section in the middle, unless it has only one row. */
+  #halve(section: Section): void {
+    const lower = { count: 0, bytes: 0, size: 0 };
+    let [last, next] = ['', ''];
+    this.scan(section, 'ascending', (newest) => {
+      [last, next] = [next, newest.version.key];
+      const size = lower.size + sizeOf(next);
+      if (lower.size > 0 && (2 * lower.size >= section.size || size === section.size)) return false;
+      addTo(lower, newest);
+      return true;
+    });
+    if (lower.size === section.size) return;
+    this.sections.split(shortestAbove(last, next), lower);
+    if (lower.count > 0) return;
+    this.sections.mergeDown(section, this.#sectionSizeMax, ({ count }) => count === 0);
+  }
+
+  #shrunk(section: Section): void {
+    this.sections.changed(section);
+    const sizeMax = this.#sectionSizeMax / 2;
+    if (section.size > sizeMax / 2) return;
+    if (section.end !== null) this.sections.mergeDown(this.sections.of(section.end), sizeMax);
+    this.sections.mergeDown(section, sizeMax);
+  }
+
+  #splitAt(border: ByteText): void {
+    const { from, count } = this.sections.of(border);
+    if (from !== border && count > 0) this.sections.split(border, this.#sum({ from, end: border }));
+  }
+
+  /** Reads the rows of a span. */
+  #sum(span: KeySpan): KeyTotals & { size: number } {
+    const sums = { count: 0, bytes: 0, size: 0 };
+    this.scan(span, 'ascending', (newest) => {
+      addTo(sums, newest);
+      return true;
+    });
+    return sums;
+  }
+}
+
+function stored(section: Section, key: ByteText, row: Uint8Array): StoredVersion {
+  const version = decodeVersion(key, row);
+  return { version, deletedAt: isLive(version) ? deletedBy(section, version) : 0 };
+}
+
+function addTo(sums: KeyTotals & { size: number }, newest: StoredVersion): void {
+  sums.size += sizeOf(newest.version.key);
+  if (liveOf(newest) === null) return;
+  sums.count += 1;
+  sums.bytes += bytesOf(newest.version);
+}
+
+const allKeys = withPrefix(table.keys);
+
+function rowsOf({ from, end }: KeySpan): RowSpan {
+  return { from: table.keys + from, end: end === null ? allKeys.end : table.keys + end };
+}
+
+/** The shortest prefix of `next` that is above `last`. */
+function shortestAbove(last: ByteText, next: ByteText): ByteText {
+  let common = 0;
+  while (last[common] === next[common]) common += 1;
+  // Not a slice, which would keep all of a long key in memory.
+  return ` ${next.slice(0, common + 1)}`.slice(1);
+}
