@@ -27,12 +27,6 @@ export const txnOpsMax = 16_384;
 /** Most keys that one command may scan. They take about 0.2 s, during which no server answers. */
 export const scannedKeysMax = 100_000;
 
-/** Most znodes that one command may scan, in a tree with `size` of them: a few passes over
- * all. A million take about 60 ms, during which no server answers. */
-export function scannedMax(size: number): number {
-  return Math.max(1_000_000, 4 * size);
-}
-
 /** The policy setting for the most disk space that the history of keys takes, MiB. Above it, the oldest
  * part is compacted. */
 export const keyHistorySetting = { name: 'history-mib', initial: 512, least: 1, most: 1_000_000 };
@@ -60,6 +54,9 @@ export const idempotencyKeyBytesMax = 4096 + 512;
 /** How long an idempotency key is kept, unless its write states a time, milliseconds. */
 export const idempotencyMillisDefault = 24 * 3_600_000;
 
+/** The longest such time, milliseconds: a week. Before that, a key ends only with its user. */
+export const idempotencyMillisMax = 7 * idempotencyMillisDefault;
+
 /** Longest name of a lock or an election, bytes of UTF-8. */
 export const lockNameBytesMax = 255;
 
@@ -68,6 +65,13 @@ export const groupsMax = 10_000;
 
 /** Most records that one command delivers to a consumer. */
 export const deliveredAtOnceMax = 1000;
+
+/** Most records that one lease holds. A consumer of the library holds at most twice
+ * `deliveredAtOnceMax`. */
+export const heldByLeaseMax = 5000;
+
+/** Most records that all leases hold together: about 12 MB of heap. */
+export const heldRecordsMax = 100_000;
 
 /** Most views in the reported state of a stream: the newest ones. */
 export const streamViewsReported = 100;

@@ -20,6 +20,7 @@ import type {
   Term,
 } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
+import { LeaseHolders } from './auth/lease-holders.js';
 import { StoredBytes } from './auth/stored-bytes.js';
 import { Alarms } from './cluster/alarms.js';
 import { MemberListings } from './cluster/member-listings.js';
@@ -64,14 +65,17 @@ import type {
   PolicyState,
   StateRow,
   Tombstone,
-  TrimRow,
+  Trim,
 } from './snapshot/state-rows.js';
 import type { FreezeScope, FrozenPart, StatePart } from './state-part.js';
 import { StateWeight } from './state-weight.js';
-import { Rows } from './store/rows.js';
+import { type RowBatch, Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
-import type { SeqRange } from './streams/record-keys.js';
+import type { DeletedStreams } from './streams/deleted-streams.js';
+import type { KeyQuery } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
+import { RetainedRecords } from './streams/retained-records.js';
+import { StreamTable } from './streams/stream-table.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
 import { firstVersion } from './versions.js';
@@ -109,12 +113,14 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly store: KeyValues;
   readonly keys: KeyTransactions;
   readonly sessions = new Sessions();
+  readonly streamTable: StreamTable;
   readonly streams: Streams;
   readonly groups: Groups;
   readonly idempotency: Idempotency;
   readonly znodes: Znodes;
   readonly auth: Auth;
   readonly stored: StoredBytes;
+  readonly holders: LeaseHolders;
   readonly timed: readonly Timed[];
   readonly version = new VersionActive();
   timeMillis = 0;
@@ -126,13 +132,16 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     this.leases = new Leases(this);
     this.store = new KeyValues(this);
     this.keys = new KeyTransactions(this.store, this);
+    this.streamTable = new StreamTable(rows);
     this.streams = new Streams(this);
     this.groups = new Groups(this);
     this.idempotency = new Idempotency(this);
     this.znodes = new Znodes(this);
     this.auth = new Auth(this, (name) => this.stored.of(name));
     this.stored = new StoredBytes(this);
-    this.timed = [this.groups, this.idempotency, this.znodes];
+    this.holders = new LeaseHolders(this);
+    this.leases.listener = this.holders;
+    this.timed = [this.streams, this.groups, this.idempotency, this.znodes];
   }
 
   /** The parts of an empty state: they contain only the configuration of `base`.
@@ -247,11 +256,12 @@ export class Machine {
     this.#advance(meta);
   }
 
-  /** The bounds of a stream: its first kept record (`nextSeq` when it has none) and the sequence of
-   * the next one. Null: the stream does not exist. */
-  stream(name: string): { readonly firstSeq: number; readonly nextSeq: number } | null {
+  /** The id and the bounds of a stream. Null: it does not exist. */
+  stream(name: string): Pick<StreamState, 'id' | 'firstSeq' | 'nextSeq'> | null {
     const stream = this.#parts.streams.find(name);
-    return stream === undefined ? null : { firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
+    return stream === undefined
+      ? null
+      : { id: stream.id, firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
   }
 
   /** The state of a stream; null: it does not exist. */
@@ -275,27 +285,28 @@ export class Machine {
 
   /** Finds the kept records of a key within a range of sequences, ascending: the first `limit`, or
    * with `backwards` the last. */
-  locateKey(
-    stream: string,
-    asked: { key: string; range: SeqRange; limit: number; backwards: boolean },
-  ): readonly RecordPlace[] {
-    const { key, range, limit, backwards } = asked;
-    return this.#parts.streams.find(stream)?.locateKey(key, range, limit, backwards) ?? [];
+  locateKey(stream: string, query: KeyQuery): readonly RecordPlace[] {
+    return this.#parts.streams.find(stream)?.locateKey(query) ?? [];
   }
 
   /** The last trim of a stream; null: there was none. */
-  lastTrim(stream: string): TrimRow | null {
+  lastTrim(stream: string): Trim | null {
     return this.#parts.streams.find(stream)?.lastTrim ?? null;
   }
 
   /** The names of all streams that begin with `prefix`. */
-  streamNames(prefix: string): Iterable<string> {
+  streamNames(prefix: string): IterableIterator<string> {
     return this.#parts.streams.names(prefix);
   }
 
-  /** The names of the streams that have got records since the last call. */
-  takeGrown(): readonly string[] {
-    return this.#parts.streams.takeGrown();
+  /** The names of the streams that have got records or were deleted since the last call. */
+  takeChangedStreams(): readonly string[] {
+    return this.#parts.streams.takeChanged();
+  }
+
+  /** The last deletions of streams, read-only. */
+  get deletedStreams(): Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'> {
+    return this.#parts.streams.deletions;
   }
 
   /** The consumer groups, read-only. */
@@ -327,9 +338,14 @@ export class Machine {
     return new RetainedRanges(this.#parts.streams.all(), ranges);
   }
 
+  /** The kept records as they are now, whatever is applied later. The caller must release them. */
+  retainedRecords(): RetainedRecords {
+    return new RetainedRecords(this.#parts.streams.view(), this.#appliedIndex);
+  }
+
   /** Estimates the memory that the state takes, now and after later changes. */
   weigh(): StateWeight {
-    return new StateWeight(this.#all(), this.#parts.streams);
+    return new StateWeight(this.#all());
   }
 
   /** Begins to read a range of keys. */
@@ -448,11 +464,31 @@ export class Machine {
   /** Returns the present state, which can be read while more entries are applied: data shared with
    * the machine is copied before it changes. The call itself is cheap. */
   freeze(scope: FreezeScope = 'all'): FrozenState {
+    return this.#freeze(this.#all(), scope);
+  }
+
+  /** Like `freeze`, but in place of the stored rows it returns their changes since the last call.
+   * The caller must write that batch to the store. */
+  takeCheckpoint(): FrozenState & { readonly batch: RowBatch } {
+    const { rows, storedRows } = this.#parts;
+    const heapParts = this.#freeze(
+      this.#all().filter((part) => part !== storedRows),
+      'all',
+    );
+    return { ...heapParts, batch: rows.takeBatch() };
+  }
+
+  /** The memory of the changed rows that the store does not have yet. */
+  get rows(): Pick<Rows, 'overlayBytes' | 'unwrittenBytes'> {
+    return this.#parts.rows;
+  }
+
+  #freeze(wanted: readonly StatePart[], scope: FreezeScope): FrozenState {
     const { index: configurationIndex, configuration } = this.configuration();
     const index = this.#appliedIndex;
     const term = this.#appliedTerm;
     for (const part of this.#all()) part.flush?.();
-    const parts = this.#all().map((part) => part.freeze(scope));
+    const parts = wanted.map((part) => part.freeze(scope));
     return {
       base: { index, term, configuration, configurationIndex },
       timeMillis: this.#timeMillis,
@@ -486,8 +522,13 @@ export class Machine {
     const caller = this.#callerFor(tag);
     const fault = this.#fault(command, caller);
     if (fault !== null) return refusedWith(meta, fault);
-    const { idempotency } = this.#parts;
+    const { idempotency, holders } = this.#parts;
+    holders.actor = caller?.name;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
+    if (command.op === 'consume') {
+      const { groups, stored } = this.#parts;
+      return groups.apply(meta, command, caller !== null && stored.isFull(caller.name));
+    }
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     return part.apply(meta, command as never);
   }

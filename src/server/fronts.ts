@@ -8,6 +8,7 @@ import { Audit } from '../front/base/audit.js';
 import type { Front } from '../front/base/front.js';
 import { ConsoleFront } from '../front/console/console-front.js';
 import type { Timeline } from '../front/console/timeline.js';
+import type { StoreFile } from '../front/etcd/etcd-context.js';
 import { GrpcFront } from '../front/grpc/grpc-front.js';
 import { HttpFront } from '../front/http/http-front.js';
 import { NativeFront } from '../front/native/native-front.js';
@@ -18,7 +19,7 @@ import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
 import { apisOf, hostNamesOf, usesTls } from './http-settings.js';
-import { memoryBudget } from './memory-budget.js';
+import { memoryBudget, memoryUsages } from './memory-budget.js';
 import type { Security } from './security.js';
 import { adminServerOf, createZooKeeperFront } from './zookeeper-settings.js';
 
@@ -29,6 +30,7 @@ export interface FrontsDeps extends BackupSource {
   readonly security: Security;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
+  readonly store: () => StoreFile | null;
 }
 
 /** The front ends, and what they count. */
@@ -60,7 +62,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const native = new NativeFront({ recordBytesMax }, { ...shared, isRoot, consoleLink });
   const http = new HttpFront({
     ...shared,
-    usages,
+    usages: () => [...usages(), ...memoryUsages(config.memoryBytesMax)],
     healthPage: (path, query) => {
       const { pages } = grpc.apis.find((api) => api.pages?.[path]) ?? {};
       return pages?.[path]?.(query, { isOnThisHost: false, usesTls: false }, undefined);
@@ -73,7 +75,10 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     heldBytesMax: memoryBudget(config.memoryBytesMax).clientBuffers,
     audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
-    apis: (backend) => [...apisOf(config, backend), adminServerOf(config, zooKeeper, backend)],
+    apis: (backend) => [
+      ...apisOf(config, backend, deps.store),
+      adminServerOf(config, zooKeeper, backend),
+    ],
     pages: (request, response, client) =>
       http.answers(request, response, client) || page.answers(request, response, client),
   });

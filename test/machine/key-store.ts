@@ -6,11 +6,13 @@
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import type { KeyOp, KeyResult } from '../../src/machine/commands/key-commands.js';
-import type { Attached } from '../../src/machine/keys/key-leases.js';
-import { keyRows } from '../../src/machine/keys/key-rows.js';
+import { FrozenKeys } from '../../src/machine/keys/frozen-keys.js';
+import { liveOf } from '../../src/machine/keys/key-index.js';
 import { KeyTransactions, type TransactionParts } from '../../src/machine/keys/key-transaction.js';
-import { KeyValues } from '../../src/machine/keys/key-values.js';
-import { keyValueOf } from '../../src/machine/keys/key-version.js';
+import { type KeySizes, KeyValues } from '../../src/machine/keys/key-values.js';
+import { StateDigest } from '../../src/machine/snapshot/state-digest.js';
+import { Rows } from '../../src/machine/store/rows.js';
+import { MemoryStore } from '../sim/memory-store.js';
 import {
   type KeyModel,
   type ModelChange,
@@ -19,30 +21,19 @@ import {
   modelResult,
 } from './key-model.js';
 import { range } from './key-ops.js';
-import { rowsHash } from './state-hash.js';
 
 const meta = { index: 1, term: 1, timeMillis: 0 };
 
-/** Leases that keep which keys they have. */
-class Leases {
-  readonly keysOf = new Map<number, Set<Attached>>([1, 2].map((id) => [id, new Set()]));
+/** So small that a few keys meet all borders: of sections, of blocks, and of large deletions. */
+const tinySizes: KeySizes = { sectionKeys: 4, blockBytes: 100, commandKeys: 1, deletionKeys: 1 };
 
-  exists(lease: number): boolean {
-    return this.keysOf.has(lease);
-  }
-
-  dropUnused(): void {}
-
-  attach(lease: number, key: Attached): void {
-    const keys = this.keysOf.get(lease);
-    assert.ok(keys !== undefined && !keys.has(key), `attached to ${lease}, which has it not`);
-    keys.add(key);
-  }
-
-  detach(lease: number, key: Attached): void {
-    assert.ok(this.keysOf.get(lease)?.delete(key), `detached from ${lease}, which had it`);
-  }
-}
+/** Leases 1 and 2 exist. */
+const leases = {
+  exists: (lease: number) => lease === 1 || lease === 2,
+  dropUnused: () => {},
+  detached: () => {},
+  detachedMany: () => {},
+};
 
 function reported(result: KeyResult | ErrorInfo): ModelResult {
   if (!('code' in result)) return modelResult(result);
@@ -51,11 +42,31 @@ function reported(result: KeyResult | ErrorInfo): ModelResult {
 
 /** A store, and how to ask it. */
 export class Store {
-  readonly leases = new Leases();
-  readonly keys = new KeyValues(this.leases);
-  readonly #transactions = new KeyTransactions(this.keys, {
-    leases: this.leases,
-  } as unknown as TransactionParts);
+  readonly disk: MemoryStore;
+  readonly rows: Rows;
+  readonly keys: KeyValues;
+  readonly #sizes: KeySizes | undefined;
+  readonly #transactions: KeyTransactions;
+
+  constructor(sizes: 'tiny' | 'usual' | KeySizes = 'usual', disk = new MemoryStore()) {
+    this.#sizes = sizes === 'tiny' ? tinySizes : sizes === 'usual' ? undefined : sizes;
+    this.disk = disk;
+    this.rows = new Rows(disk);
+    this.keys = new KeyValues({ rows: this.rows, leases }, this.#sizes);
+    this.#transactions = new KeyTransactions(this.keys, { leases } as unknown as TransactionParts);
+  }
+
+  /** Writes all changed rows to the disk. */
+  flush(): void {
+    this.keys.flush();
+    const batch = this.rows.takeBatch();
+    this.disk.write(batch.changes, batch.written);
+  }
+
+  /** Removes all rows that may be removed. */
+  sweep(): void {
+    while (this.keys.sweep());
+  }
 
   perform(op: KeyOp): ModelResult {
     if (op.op === 'range') return reported(this.#transactions.evaluate(op));
@@ -74,29 +85,33 @@ export class Store {
 
   /** All changes from a revision on that may be asked for. */
   changes(from: number): ModelChange[] {
-    const { history } = this.keys;
+    const { history, reader } = this.keys;
     const found: ModelChange[] = [];
-    for (let at = history.placeOf(from); at < history.length; at++) {
-      const { now, before } = history.at(at);
+    for (let at = history.positionOf(from); at < history.end; at++) {
+      const { now, previous } = reader.changeAt(at);
+      const before = liveOf(previous);
       found.push({
         revision: now.modRevision,
         key: now.key,
-        now: now.isLive ? modelPair(keyValueOf(now)) : null,
-        before: before?.isLive === true ? modelPair(keyValueOf(before)) : null,
+        now: now.version > 0 ? modelPair(reader.keyValueOf(now)) : null,
+        before: before && modelPair(reader.keyValueOf(before)),
       });
     }
     return found;
   }
 
   hash(): string {
-    return rowsHash(keyRows(this.keys.freeze()));
+    const [digest, frozen] = [new StateDigest(), new FrozenKeys(this.keys)];
+    for (const _ of frozen.addTo(digest));
+    frozen.done();
+    return `${digest.hex()} ${JSON.stringify([this.keys.freeze(), this.keys.historyBytes])}`;
   }
 
-  /** Another store, made of this one's rows. */
+  /** The store after a restart. This one may not be changed afterwards. */
   restored(): Store {
-    const twin = new Store();
-    for (const row of keyRows(this.keys.freeze())) twin.keys.restore(row);
-    twin.keys.restored();
+    this.flush();
+    const twin = new Store(this.#sizes, this.disk);
+    twin.keys.restore(this.keys.freeze());
     return twin;
   }
 }

@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { KeyScan } from '../../src/machine/keys/key-scan.js';
 import { KeyModel, modelResult } from './key-model.js';
+import { put } from './key-ops.js';
 import { checkPast, Store } from './key-store.js';
 import { KeyWorld } from './key-world.js';
 
@@ -20,13 +21,19 @@ test('thousands of histories go as those of the plain twin', () => {
     const rng = new Rng(seed);
     const world = new KeyWorld(rng);
     const model = new KeyModel(new Set([1, 2]));
-    let store = new Store();
-    for (let i = rng.below(60); i > 0; i--) {
+    // The other store has other sections and blocks, and never removes or writes a row.
+    const other = new Store();
+    let store = new Store('tiny');
+    for (let i = rng.below(64); i > 0; i--) {
       world.revision = model.revision;
       const kind = rng.below(20);
       if (kind === 0) {
         const revision = rng.below(model.revision + 2);
         assert.equal(store.compact(revision), model.compact(revision), `seed ${seed}: compact`);
+        other.compact(revision);
+        if (rng.below(4) > 0) store.sweep();
+      } else if (kind === 2) {
+        store.flush();
       } else if (kind === 1) {
         const twin = store.restored();
         assert.is(twin.hash(), store.hash(), `seed ${seed}: another state after a snapshot`);
@@ -36,10 +43,12 @@ test('thousands of histories go as those of the plain twin', () => {
         const expected = model.perform(op);
         const what = 'refused' in expected ? expected.refused : expected.kind;
         met.set(what, (met.get(what) ?? 0) + 1);
+        assert.equal(other.perform(op), expected);
         assert.equal(store.perform(op), expected, `seed ${seed}: ${JSON.stringify(op)}`);
       }
       assert.is(store.keys.revision, model.revision, `seed ${seed}: the revision`);
     }
+    assert.is(store.hash(), other.hash(), `seed ${seed}: the state depends on the server`);
     checkPast(store, model, `seed ${seed}`);
     checkLeases(store, model, `seed ${seed}`);
   }
@@ -51,21 +60,21 @@ test('thousands of histories go as those of the plain twin', () => {
 });
 
 function checkLeases(store: Store, model: KeyModel, seed: string): void {
-  for (const [lease, keys] of store.leases.keysOf) {
+  for (const lease of [1, 2]) {
     const attached = (model.states[model.revision] ?? []).filter((pair) => pair.lease === lease);
     const expected = attached.map(({ key }) => key);
-    const names = [...keys].map(({ key }) => key);
-    assert.equal(names.sort(), expected, `${seed}: keys of lease ${lease}`);
+    const names = [...store.keys.leaseKeys.of(lease)].map(({ key }) => key);
+    assert.equal(names, expected, `${seed}: keys of lease ${lease}`);
   }
 }
 
 test('a question that is answered in steps sees one moment, whatever is written meanwhile', () => {
-  let refused = 0;
+  let compacted = 0;
   for (let seed = 1; seed <= 1000; seed++) {
     const rng = new Rng(seed);
     const world = new KeyWorld(rng);
     const model = new KeyModel(new Set());
-    const store = new Store();
+    const store = new Store('tiny');
     world.leases = [0];
     const write = (): void => {
       const op = world.op(1);
@@ -76,47 +85,36 @@ test('a question that is answered in steps sees one moment, whatever is written 
       if (rng.below(20) > 0) return;
       model.compact(model.revision);
       store.compact(model.revision);
+      store.sweep();
     };
     for (let i = 0; i < 40; i++) write();
     const op = world.question();
     const expected = model.perform(op);
     if ('refused' in expected) continue;
+    const revision = op.revision || model.revision;
     const scan = new KeyScan(store.keys, op, 1_000_000);
     let result = scan.step(1 + rng.below(3));
     for (; result === null; result = scan.step(1 + rng.below(3))) {
       for (let i = rng.below(3); i > 0; i--) write();
     }
-    if ('code' in result) {
-      assert.is(result.code, 'COMPACTED');
-      assert.ok(op.revision > 0 && op.revision < model.compacted, `seed ${seed}`);
-      refused += 1;
-    } else assert.equal(modelResult(result), expected, `seed ${seed}: ${JSON.stringify(op)}`);
+    assert.ok(!('code' in result), `seed ${seed}: a read that has begun keeps its revision`);
+    assert.equal(modelResult(result), expected, `seed ${seed}: ${JSON.stringify(op)}`);
+    if (revision < model.compacted) compacted += 1;
   }
-  assert.ok(refused > 0 && refused < 200, `${refused} met a compaction`);
+  assert.ok(compacted > 0, `${compacted} met a compaction`);
 });
 
-test('keys of a lease go in one revision, by rising key', () => {
-  const store = new Store();
-  for (const key of ['c', 'a', 'b']) {
-    store.perform({
-      op: 'put',
-      key: Buffer.from(key),
-      value: Buffer.from('v'),
-      lease: 1,
-      prevKv: false,
-    });
-  }
-  assert.is(store.keys.deleteKeys(new Set(['c', 'x', 'a'])), 2);
-  assert.is(store.keys.revision, 5);
-  const gone = store.changes(5);
-  assert.equal(
-    gone.map(({ key }) => key),
-    ['a', 'c'],
-  );
-  const left = [...(store.leases.keysOf.get(1) ?? [])].map(({ key }) => key);
-  assert.equal(left, ['b']);
-  assert.is(store.keys.deleteKeys(['x']), 0);
-  assert.is(store.keys.revision, 5);
-});
+for (const sizes of ['usual', 'tiny'] as const) {
+  test(`keys of a lease go in one revision, by rising key (${sizes} sizes)`, () => {
+    const store = new Store(sizes);
+    for (const key of ['c', 'a', 'b']) store.perform(put(key, 'v', { lease: key === 'b' ? 2 : 1 }));
+    assert.is(store.keys.deleteLeaseKeys(1).count, 2);
+    const gone = store.changes(5).map(({ key, revision }) => `${revision} ${key}`);
+    assert.equal(gone, ['5 a', '5 c']);
+    assert.equal([...store.keys.leaseKeys.of(2)], [{ key: 'b', valueBytes: 1 }]);
+    assert.is(store.keys.deleteLeaseKeys(1).count, 0);
+    assert.is(store.keys.revision, 5);
+  });
+}
 
 test.run();

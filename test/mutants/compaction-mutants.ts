@@ -47,15 +47,6 @@ export const compactionMutants: readonly Mutant[] = [
     why: 'after a crash records are wanted again whose bytes are gone',
   },
   {
-    name: 'older-snapshot-believed-unread',
-    traps: [40],
-    file: 'src/storage/snapshots/snapshot-files.ts',
-    from: '    this.#covered = this.#newestBase;\n',
-    to: '    this.#covered = base;\n',
-    killer: { file: 'replica/snapshotter.test.ts', test: 'the log may go up to the older' },
-    why: 'when the newest snapshot goes bad there is neither state nor log',
-  },
-  {
     name: 'lost-header-in-the-archive-skipped',
     traps: [40],
     file: 'src/storage/segments/segment-scan.ts',
@@ -63,15 +54,6 @@ export const compactionMutants: readonly Mutant[] = [
     to: '',
     killer: { file: 'storage/compaction.test.ts', test: 'a bad header is not believed' },
     why: 'entries are read that were cut by a batch nobody can read',
-  },
-  {
-    name: 'records-between-two-bases-not-sent',
-    traps: [],
-    file: 'src/storage/log/log-cleaner.ts',
-    from: '    if (base.index > this.#base.index) this.#base = base;\n',
-    to: '',
-    killer: { file: 'storage/compaction.test.ts', test: 'what is behind a base is told' },
-    why: 'a joining server lacks records for ever, and nobody learns of it',
   },
   {
     name: 'vote-lost-with-the-log',

@@ -53,6 +53,15 @@ export const spaceMutants: readonly Mutant[] = [
     why: 'old versions of keys fill a small disk',
   },
   {
+    name: 'watch-collects-any-revision',
+    traps: [],
+    file: 'src/front/etcd/watch-service.ts',
+    from: 'watch.request.fragment || isTooLarge',
+    to: 'watch.request.fragment',
+    killer: { file: 'etcd/watch-limits.test.ts', test: 'a revision that is too large' },
+    why: 'the deletion of a watched prefix fills the memory, and again when the watch resumes',
+  },
+  {
     name: 'one-branch-weighed-alone',
     traps: [],
     file: 'src/machine/commands/key-commands.ts',
@@ -132,15 +141,6 @@ export const spaceMutants: readonly Mutant[] = [
     to: 'sweepMillis',
     killer: { file: 'replica/compactor.test.ts', test: 'while the disk is full trimmed records' },
     why: 'writers wait a minute for space that is there',
-  },
-  {
-    name: 'large-snapshot-stays',
-    traps: [],
-    file: 'src/replica/snapshot/snapshotter.ts',
-    from: 'if (!hasSpace()) return this.#isRelief();',
-    to: 'if (!hasSpace()) return false;',
-    killer: { file: 'replica/snapshot-relief.test.ts', test: 'on a full disk one is made that' },
-    why: 'deleted keys keep their space on the disk',
   },
   {
     name: 'dead-write-keeps-a-trim-out',

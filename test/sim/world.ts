@@ -46,11 +46,14 @@ const clientHostFirst = 58;
 
 /** Log lines of a server that count as rare events. */
 const markOfEvent: ReadonlyMap<string, Mark> = new Map([
+  ['checkpoint written', 'checkpoint written'],
+  ['checkpoint restored', 'started from a checkpoint'],
   ['snapshot written', 'snapshot written'],
   ['snapshot restored', 'started from a snapshot'],
   ['snapshot skipped', 'damaged snapshot skipped'],
   ['snapshot dropped', 'snapshot dropped'],
   ['log compacted', 'log compacted'],
+  ['log segments cleaned', 'log segments cleaned'],
 ]);
 
 /** Options of a run. */
@@ -84,6 +87,8 @@ export interface RunResult {
 
 /** A simulated world. */
 export class World {
+  /** A bit of some log was flipped at random, so records may be lost. */
+  hasRotted = false;
   readonly swarm: Swarm;
   readonly scheduler = new Scheduler();
   readonly trace: Trace;

@@ -13,8 +13,6 @@ import { MemoryDisk } from './memory-disk.js';
 import { headerAt, SnapshotFixture } from './snapshot-fixture.js';
 import { goldenSnapshot } from './snapshot-golden.js';
 
-const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
-
 const rows: readonly StateRow[] = [
   { kind: 'policy', index: 4, words: [{ name: 'voters', value: '5' }] },
   { kind: 'tombstone', id: 2, peerId: 'p2', name: 'n2', removedAtIndex: 7, mayRejoin: true },
@@ -29,22 +27,10 @@ const rows: readonly StateRow[] = [
     learners: [4],
     learnersNext: [2],
   },
-  { kind: 'leaseTime', uptimeMillis: 80_000, leaseMillis: 70_000, lastGiven: 15 },
+  { kind: 'leaseTime', uptimeMillis: 80_000, leaseMillis: 70_000, lastGiven: 15, unchecked: 7 },
   { kind: 'lease', id: 7, ttlMillis: 10_000, endMillis: 75_000, isExtended: true },
   { kind: 'lease', id: 15, ttlMillis: 9000, endMillis: null, isExtended: false },
   { kind: 'keys', revision: 9, compactedRevision: 8, live: 1, changes: 1 },
-  {
-    kind: 'keyVersion',
-    key: bytesOf('key'),
-    createRevision: 5,
-    modRevision: 9,
-    version: 2,
-    lease: 3,
-    subRevision: 1,
-    valueBytes: 8,
-    part: bytesOf('valu'),
-  },
-  { kind: 'valuePart', part: bytesOf('able') },
   { kind: 'session', id: 11, nextSequence: 6, firstKept: 5 },
   {
     kind: 'reply',
@@ -54,11 +40,26 @@ const rows: readonly StateRow[] = [
   {
     kind: 'stream',
     name: 'log',
-    firstSeq: 2,
-    nextSeq: 5,
+    id: 12,
+    owner: 1,
     fence: 6,
-    totalBytes: 2 ** 40,
-    lastMillis: 1_700_000_001_000,
+    lastKeyedSeq: 4,
+    lastDelayedSeq: 0,
+    lastTrim: { recordIndex: 12, index: 17 },
+    offsets: {
+      firstSeq: 2,
+      nextSeq: 5,
+      lastIndex: 18,
+      runs: { front: 0, tailAt: 0, tail: [1, 3, 12, 17, 2, 1] },
+    },
+    times: {
+      totalBytes: 2 ** 40,
+      frontBytes: 0,
+      totalCharged: 102,
+      frontCharged: 0,
+      lastMillis: 1_700_000_001_000,
+      marks: { front: 0, tailAt: 0, tail: [1, 1_700_000_000_000, 0, 0, 0] },
+    },
     retention: { recordsMax: 3, bytesMax: null, ageMillisMax: 86_400_000 },
   },
   {
@@ -67,21 +68,6 @@ const rows: readonly StateRow[] = [
       { view: 3, firstSeq: 1, endSeq: 3 },
       { view: 4, firstSeq: 3, endSeq: null },
     ],
-  },
-  {
-    kind: 'marks',
-    baseSeq: 1,
-    baseMillis: 1_700_000_000_000,
-    baseBytes: 0,
-    offsets: Uint32Array.of(0, 0, 0, 2, 1000, 70_000),
-  },
-  {
-    kind: 'runs',
-    baseSeq: 1,
-    baseIndex: 12,
-    seqOffsets: Uint32Array.of(0, 2),
-    indexOffsets: Uint32Array.of(0, 5),
-    recordsPerEntry: Uint16Array.of(2, 1),
   },
 ];
 

@@ -6,7 +6,6 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { batchRecordsMax } from '../../src/base/limits.js';
 import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
 import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { decodeSnapshotHeader, encodeSnapshotHeader } from '../../src/wire/log/snapshot-codec.js';
@@ -22,6 +21,7 @@ import { znodeRow } from './znode-arbitraries.js';
 
 const ids = fc.array(counter, { maxLength: 4 });
 const u32 = fc.nat(0xffff_ffff);
+const list = fc.record({ front: counter, tailAt: counter, tail: ids });
 const limit = fc.option(positive);
 
 /** Every kind of row. */
@@ -55,14 +55,19 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
   znodeRow,
   groupRow,
   authRow,
-  fc.record({ kind: fc.constant('trim' as const), recordIndex: counter, index: counter }),
-  fc.record({ kind: fc.constant('recordKey' as const), key: label, seqs: ids }),
+  fc.record({ kind: fc.constant('aging' as const), after: label }),
   fc.record({
-    kind: fc.constant('idempotencyKey' as const),
-    key: bytes,
-    ttlMillis: counter,
-    endMillis: limit,
-    reply,
+    kind: fc.constant('streamTable' as const),
+    lastOwner: counter,
+    firstGarbage: counter,
+    nextGarbage: counter,
+  }),
+  fc.record({
+    kind: fc.constant('deletions' as const),
+    count: counter,
+    lastIndex: counter,
+    index: counter,
+    recordIndex: counter,
   }),
   fc.record({
     kind: fc.constant('keys' as const),
@@ -72,18 +77,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     changes: counter,
   }),
   fc.record({ kind: fc.constant('revisionGap' as const), after: counter, before: counter }),
-  fc.record({
-    kind: fc.constant('keyVersion' as const),
-    key: bytes,
-    createRevision: counter,
-    modRevision: counter,
-    version: counter,
-    lease: counter,
-    subRevision: u32,
-    valueBytes: u32,
-    part: bytes,
-  }),
-  fc.record({ kind: fc.constant('valuePart' as const), part: bytes }),
+  fc.record({ kind: fc.constant('stored' as const), key: bytes, value: bytes }),
   fc.record({
     kind: fc.constant('session' as const),
     id: counter,
@@ -94,11 +88,21 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({
     kind: fc.constant('stream' as const),
     name: label,
-    firstSeq: counter,
-    nextSeq: counter,
+    id: counter,
+    owner: counter,
     fence: counter,
-    totalBytes: counter,
-    lastMillis: counter,
+    lastKeyedSeq: counter,
+    lastDelayedSeq: counter,
+    lastTrim: fc.option(fc.record({ recordIndex: counter, index: counter })),
+    offsets: fc.record({ firstSeq: counter, nextSeq: counter, lastIndex: counter, runs: list }),
+    times: fc.record({
+      totalBytes: counter,
+      frontBytes: counter,
+      totalCharged: counter,
+      frontCharged: counter,
+      lastMillis: counter,
+      marks: list,
+    }),
     retention: fc.record({ recordsMax: limit, bytesMax: limit, ageMillisMax: limit }),
   }),
   fc.record({
@@ -108,29 +112,6 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
       maxLength: 3,
     }),
   }),
-  fc
-    .record({
-      baseSeq: counter,
-      baseMillis: counter,
-      baseBytes: counter,
-      marks: fc.array(fc.tuple(u32, u32, u32), { minLength: 1, maxLength: 3 }),
-    })
-    .map(({ marks, ...bases }) => {
-      return { kind: 'marks' as const, ...bases, offsets: Uint32Array.from(marks.flat()) };
-    }),
-  fc
-    .record({
-      baseSeq: counter,
-      baseIndex: counter,
-      runs: fc.array(fc.tuple(u32, u32, fc.nat(batchRecordsMax)), { minLength: 1, maxLength: 3 }),
-    })
-    .map(({ runs, ...bases }) => ({
-      kind: 'runs' as const,
-      ...bases,
-      seqOffsets: Uint32Array.from(runs.map(([seq]) => seq)),
-      indexOffsets: Uint32Array.from(runs.map(([, index]) => index)),
-      recordsPerEntry: Uint16Array.from(runs.map(([, , records]) => records)),
-    })),
 );
 
 function encodeRows(rows: readonly StateRow[]): Uint8Array {
@@ -165,8 +146,8 @@ codecSuite(test, {
 });
 
 test('a chunk is closed between rows when it has 64 KiB, and none is empty', () => {
-  const part = new Uint8Array(30_000);
-  const rows = Array.from({ length: 10 }, () => ({ kind: 'valuePart', part }) as const);
+  const [key, value] = [new Uint8Array(1), new Uint8Array(29_995)];
+  const rows = Array.from({ length: 10 }, () => ({ kind: 'stored', key, value }) as const);
   const chunks = new StateChunks(rows.values());
   const lengths: number[] = [];
   for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
@@ -182,7 +163,7 @@ test('a row is made only when its chunk is asked for', () => {
   function* rows(): Generator<StateRow> {
     for (;;) {
       made += 1;
-      yield { kind: 'valuePart', part: new Uint8Array(1000) };
+      yield { kind: 'stored', key: new Uint8Array(1), value: new Uint8Array(1000) };
     }
   }
   const chunks = new StateChunks(rows());

@@ -4,6 +4,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { StoreError } from '../../base/store.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
@@ -46,12 +47,29 @@ export interface EtcdOptions {
   /** Most bytes for all watches of the server, and as much again for the events that wait for the
    * rest of their revision. @default 256 MiB */
   readonly watchMemoryMax?: number;
+  /** Most bytes of keys and values in one response. @default 256 MiB */
+  readonly responseBytesMax?: number;
   /** Most comparisons, and most operations in each branch, of a transaction. For a nested one,
    * subtract the longest list of each transaction around it. */
   readonly txnOpsMax: number;
   /** Largest request that writes, bytes. */
   readonly requestBytesMax: number;
   readonly storage: EtcdStorage;
+  /** Returns null while this server has no store. @default the rows are not in a file */
+  readonly storeFile?: () => StoreFile | null;
+}
+
+/** The file of this server's store. */
+export interface StoreFile {
+  readonly sizes: { readonly fileBytes: number; readonly usedBytes: number };
+  /** Gives its free space back. Resolves to null, or to why it could not. */
+  shrink(): Promise<StoreError | null>;
+}
+
+/** The limits for a response that is encoded page by page, and for one that is encoded at once,
+ * bytes. The second is in memory several times, and blocks the server meanwhile. */
+export function responseLimits({ responseBytesMax = 256 * 1024 * 1024 }: EtcdOptions) {
+  return { inPages: responseBytesMax, atOnce: responseBytesMax / 4 };
 }
 
 /** Executes commands and makes response headers for the services. */

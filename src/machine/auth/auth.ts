@@ -21,10 +21,10 @@ import {
   type User,
 } from '../commands/auth-commands.js';
 import { toConsume } from '../commands/built-commands.js';
-import { byteText } from '../commands/byte-text.js';
+import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Groups } from '../groups/groups.js';
-import { SpanSet, spanOf } from '../keys/key-span.js';
+import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { LeaseBook } from '../leases/leases.js';
 import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
@@ -70,11 +70,12 @@ class Rights {
   }
 }
 
-/** The parts of the machine that know what depends on a lease. */
+/** The parts of the machine that know what depends on a lease or on a user. */
 interface AuthParts {
   readonly leases: LeaseBook;
   readonly groups: Pick<Groups, 'heldBy'>;
   readonly znodes: Pick<ZnodeBook, 'sessions'>;
+  readonly idempotency: { forget(user: string): void };
 }
 
 /** See the head of the file. */
@@ -104,6 +105,7 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     if (fault === null) {
       this.#state = draft;
       this.#rights.clear();
+      if (change.kind === 'deleteUser') this.#parts.idempotency.forget(change.user);
     }
     return { kind: 'authChanged', fault, index, term };
   }
@@ -121,6 +123,15 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     const rights = this.#rightsOf(user);
     const missing = withEachLeaseOnce(need).find((one) => !this.#allows(rights, one));
     return missing === undefined ? null : notPermitted(missing);
+  }
+
+  /** The span of znodes around a path in UTF-8 that a user may write; null: the user may not write
+   * this one. */
+  writableZnodes(name: string, path: ByteText): KeySpan | null {
+    const user = this.#state.users.get(name);
+    if (user === undefined) return null;
+    if (user.roles.includes(root)) return { from: '', end: null };
+    return this.#rightsOf(user).spans('write', 'znodes').spanWith(path);
   }
 
   #allows(rights: Rights, wanted: Access): boolean {

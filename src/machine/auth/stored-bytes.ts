@@ -1,6 +1,6 @@
 /**
- * The stored bytes of the users who have a limit for them: the size of all keys, streams and znodes
- * that the user may write, whoever wrote them. Source: docs/adr/0096.
+ * The stored bytes of the users who have a limit for them: the size of all keys, streams, groups
+ * and znodes that the user may write, whoever wrote them. Source: docs/adr/0096.
  *
  * Invariants: the result depends only on the present state, so snapshots contain nothing of this.
  * Without such users, nothing is counted.
@@ -12,13 +12,17 @@ import { type AuthState, root, type User } from '../commands/auth-commands.js';
 import { byteText } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
+import { weightOf } from '../formats.js';
+import type { Groups } from '../groups/groups.js';
+import type { Idempotency } from '../idempotency/idempotency.js';
 import { storedBytesOf } from '../keys/key-sections.js';
 import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import { bytesOf } from '../keys/key-version.js';
 import type { Streams } from '../streams/streams.js';
-import type { Znode } from '../znodes/znode-tree.js';
+import { totalsOf, type Znode } from '../znodes/znode.js';
 import type { Znodes } from '../znodes/znodes.js';
+import type { LeaseHolders } from './lease-holders.js';
 import { type Sized, SpanTotals } from './span-totals.js';
 
 /** The parts of the machine that are measured, and the users. */
@@ -26,10 +30,13 @@ interface Parts {
   readonly auth: { readonly state: AuthState };
   readonly store: KeyValues;
   readonly streams: Streams;
+  readonly groups: Groups;
   readonly znodes: Znodes;
+  readonly idempotency: Idempotency;
+  readonly holders: LeaseHolders;
 }
 
-const spaces = ['keys', 'streams', 'znodes'] as const;
+const spaces = ['keys', 'streams', 'groups', 'znodes'] as const;
 type Space = (typeof spaces)[number];
 
 /** See the head of the file. */
@@ -45,6 +52,7 @@ export class StoredBytes {
     this.#totals = {
       keys: new SpanTotals(keysOf(parts)),
       streams: new SpanTotals(streamsOf(parts)),
+      groups: new SpanTotals(groupsOf(parts)),
       znodes: new SpanTotals(znodesOf(parts)),
     };
   }
@@ -54,7 +62,9 @@ export class StoredBytes {
     if (!this.#parts.auth.state.limits.get(name)?.storedBytes) return null;
     this.#follow();
     const spans = this.#spans.get(name) ?? [];
-    return spans.reduce((sum, [space, span]) => sum + this.#totals[space].of(span), 0);
+    // These have no names that a permission could cover.
+    const own = this.#parts.idempotency.bytesOf(name) + this.#parts.holders.bytesOf(name);
+    return spans.reduce((sum, [space, span]) => sum + this.#totals[space].of(span), own);
   }
 
   /** Whether a user has reached the limit. */
@@ -65,8 +75,15 @@ export class StoredBytes {
 
   /** Why the limit of a user forbids a command, or null. */
   fault(name: string, command: Command | WriteOp): ErrorInfo | null {
+    const { holders, idempotency } = this.#parts;
+    const error = holders.validate(name, command) ?? this.#validateBytes(name, command);
+    // A repeat stores nothing, and its client must learn that the first write was applied.
+    return error && command.op === 'writeOnce' && !idempotency.isNew(command, name) ? null : error;
+  }
+
+  #validateBytes(name: string, command: Command | WriteOp): ErrorInfo | null {
     const { limits } = this.#parts.auth.state;
-    if (limits.size === 0 || !storesData(command) || !this.isFull(name)) return null;
+    if (limits.size === 0 || !this.#storesData(command) || !this.isFull(name)) return null;
     const used = `${this.of(name)} bytes, and the limit is ${limits.get(name)?.storedBytes}`;
     const todo = 'delete some, or raise it with quorate user limit';
     return { code: 'STATE_FULL', message: `this user stores ${used}: ${todo}` };
@@ -79,9 +96,14 @@ export class StoredBytes {
     for (const space of spaces) this.#totals[space].settle();
   }
 
+  #storesData(command: Command | WriteOp): boolean {
+    if (command.op !== 'changeStream') return storesData(command);
+    return weightOf(command, (name) => this.#parts.streams.find(name) !== undefined) === 'adds';
+  }
+
   /** Tracks the spans of the present users and roles. */
   #follow(): void {
-    const { auth, store, streams, znodes } = this.#parts;
+    const { auth, store, streams, groups, znodes } = this.#parts;
     const { state } = auth;
     if (state === this.#known) return;
     this.#known = state;
@@ -90,7 +112,7 @@ export class StoredBytes {
       limited.map(([name]) => [name, writable(state, state.users.get(name) as User)]),
     );
     const all = [...this.#spans.values()].flat();
-    const sources = { keys: store, streams, znodes };
+    const sources = { keys: store, streams, groups, znodes };
     for (const space of spaces) {
       const spans = all.filter(([of]) => of === space).map(([, span]) => span);
       this.#totals[space].track(spans);
@@ -100,10 +122,11 @@ export class StoredBytes {
 }
 
 function storesData(command: Command | WriteOp): boolean {
-  const write = command.op === 'writeOnce' ? command.write : command;
+  // The reply is stored, and that of a deletion can contain the deleted values.
+  if (command.op === 'writeOnce') return true;
   const stores = ({ op }: { readonly op: string }) =>
     op === 'put' || op === 'add' || op === 'append';
-  return write.op === 'txn' ? leavesOf(write).some(stores) : stores(write);
+  return command.op === 'txn' ? leavesOf(command).some(stores) : stores(command);
 }
 
 function writable({ roles }: AuthState, user: User): readonly (readonly [Space, KeySpan])[] {
@@ -127,10 +150,7 @@ function keysOf({ store }: Parts): Sized {
 }
 
 function streamsOf({ streams }: Parts): Sized {
-  const sizeOf = (name: string): number => {
-    const stream = streams.find(name);
-    return stream === undefined ? 0 : name.length + stream.recordBytes;
-  };
+  const sizeOf = (name: string): number => streams.find(name)?.storedBytes ?? 0;
   return {
     textOf,
     sizeOf,
@@ -140,16 +160,23 @@ function streamsOf({ streams }: Parts): Sized {
   };
 }
 
+/** Permissions name a group without its stream. */
+function groupsOf({ groups }: Parts): Sized {
+  return {
+    textOf: (id) => textOf(id.slice(0, id.indexOf('\n'))),
+    sizeOf: (id) => groups.bytesOf(id),
+    each: (_, take) => {
+      for (const id of groups.ids()) take(id, groups.bytesOf(id));
+    },
+  };
+}
+
 function znodesOf({ znodes }: Parts): Sized {
-  const sizeOf = (node?: Znode): number => (node ? node.path.length + node.dataBytes : 0);
+  const sizeOf = (node?: Znode): number => (node ? totalsOf(node).bytes : 0);
   return {
     textOf,
     sizeOf: (path) => sizeOf(znodes.tree.find(path)),
-    each: (_, take) =>
-      znodes.tree.ascend('', (node) => {
-        take(node.path, sizeOf(node));
-        return true;
-      }),
+    measure: (span) => znodes.tree.bytesIn(span),
   };
 }
 

@@ -50,7 +50,11 @@ export class FrozenKeys {
    * The keys at a revision that have not changed since before another, the oldest first. If they do
    * not fit into memory, it reads all keys several times, and takes the next oldest each time.
    */
-  *byAge(revision: number, before: number, bytesMax = sortedBytesMax): Generator<KeyVersion | null> {
+  *byAge(
+    revision: number,
+    before: number,
+    bytesMax = sortedBytesMax,
+  ): Generator<KeyVersion | null> {
     const position = this.#history.positionOf(revision + 1);
     for (let from = 0; from < position; ) {
       const oldest = new sortedBTree.default<number, ByteText>();

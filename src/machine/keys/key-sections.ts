@@ -88,7 +88,11 @@ export class KeySections {
   }
 
   /** The first or last section of a span that may have had live keys at a position, or later. */
-  firstWithKeys(span: KeySpan, direction: 'ascending' | 'descending', position: number): Section | null {
+  firstWithKeys(
+    span: KeySpan,
+    direction: 'ascending' | 'descending',
+    position: number,
+  ): Section | null {
     const { from, end } = span;
     const isAscending = direction === 'ascending';
     const sections = isAscending

@@ -73,7 +73,14 @@ export interface KeyValuesParts {
 /** What readers outside the machine may use. */
 export type KeyBook = Pick<
   KeyValues,
-  'revision' | 'compactedRevision' | 'beganAnewAt' | 'gap' | 'reader' | 'measure' | 'hold'
+  | 'revision'
+  | 'compactedRevision'
+  | 'sweptRevision'
+  | 'beganAnewAt'
+  | 'gap'
+  | 'reader'
+  | 'measure'
+  | 'hold'
 > & { readonly history: Pick<KeyHistory, 'end' | 'positionOf' | 'entryAt'> };
 
 /** The keys of a lease, section by section. It is valid while the history ends at `position`. */

@@ -57,7 +57,8 @@ export class LeaseKeys {
           yield { key, valueBytes: reader.varint() };
         } else if (section.count === 0) {
           const rest = { from: key, end: null };
-          next = this.#sections.firstWithKeys(rest, 'ascending', Number.POSITIVE_INFINITY)?.from ?? null;
+          next =
+            this.#sections.firstWithKeys(rest, 'ascending', Number.POSITIVE_INFINITY)?.from ?? null;
           break;
         }
       }

@@ -32,8 +32,8 @@ import { numbersBehind } from '../new-cluster.js';
 import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
-/** One entry ends no further lease once this many keys and znodes are deleted. The next entry ends
- * the rest, so that the event loop can run in between. */
+/** One entry ends no further lease once this many keys, znodes and held records are gone. The next
+ * entry ends the rest, so that the event loop can run in between. */
 const keysAtOnceMax = 2500;
 
 /** So many bytes in the names of deleted keys count as one more key. */
@@ -70,12 +70,12 @@ interface LeaseParts {
     'revision' | 'leaseKeys' | 'prepareLeaseDeletion' | 'deleteLeaseKeys'
   >;
   /** Records age by the same time checkpoints. */
-  readonly streams: { expire(index: Index, uptimeMillis: number): void };
+  readonly streams: { addTimeCheckpoint(index: Index, uptimeMillis: number): void };
   /** Consumers hold records by leases. */
-  readonly groups: { release(lease: LeaseId): void };
+  readonly groups: { heldCount(lease: LeaseId): number; release(lease: LeaseId): void };
   /** ZooKeeper's sessions are leases. */
   readonly znodes: {
-    readonly tree: { ephemeralLoadOf(lease: LeaseId): number };
+    ephemeralLoadOf(lease: LeaseId): number;
     release(lease: LeaseId): void;
   };
   /** The other parts that count in uptime. */
@@ -84,6 +84,8 @@ interface LeaseParts {
 
 /** The leases of a machine. */
 export class Leases implements StatePart<LeaseCommand, LeaseRow> {
+  /** Is told of each new lease, and of each that ends. */
+  listener: { granted(lease: LeaseId): void; ended(lease: LeaseId): void } | null = null;
   readonly #parts: LeaseParts;
   readonly #table = new Deadlines<Lease>();
   /** Leases of keys with a time to live that have lost a key in this command. */
@@ -166,6 +168,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     const given = id === 0 ? this.#free(from) : id;
     assert(!this.exists(given), 'a lease is granted once');
     this.#table.set({ kind, id: given, ttlMillis, endMillis: null, isExtended: false });
+    this.listener?.granted(given);
     return given;
   }
 
@@ -284,6 +287,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     const { store, groups, znodes } = this.#parts;
     this.#table.delete(id);
     const { count, nameBytes } = store.deleteLeaseKeys(id);
+    this.listener?.ended(id);
     groups.release(id);
     znodes.release(id);
     return { count, load: count + nameBytes / nameBytesPerKey };
@@ -344,7 +348,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     if (graceMillis > 0) this.#extend(leaseMillis, graceMillis);
     this.#checkForKeys();
     const leases = this.#expire(leaseMillis);
-    this.#parts.streams.expire(index, uptimeMillis);
+    this.#parts.streams.addTimeCheckpoint(index, uptimeMillis);
     for (const part of this.#parts.timed) part.expire(uptimeMillis);
     return { kind: 'leasesExpired', leases, leaseMillis, index, term };
   }
@@ -369,7 +373,8 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     for (const { id } of this.#table.expire(leaseMillis)) {
       // Only the first one was prepared. The next entry begins with this one.
       if (ended > 0 && this.#isLarge(id)) break;
-      keys += this.#parts.znodes.tree.ephemeralLoadOf(id);
+      keys += this.#parts.groups.heldCount(id);
+      keys += this.#parts.znodes.ephemeralLoadOf(id);
       keys += this.#end(id).load;
       ended += 1;
       if (keys >= keysAtOnceMax) break;

@@ -10,12 +10,13 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPlace } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
+import { validateSameStream } from '../../machine/streams/stream-validation.js';
 import type { RaftCore } from '../../raft/core.js';
-import type { Entry } from '../../raft/types.js';
+import type { Entry, Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { ReadRange, StreamRecord } from '../../wire/client/client-messages.js';
-import { type RecordsOfCommand, recordsIn } from '../../wire/log/command-codec.js';
+import { recordsIn } from '../../wire/log/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
 
 /** The most records in one answer. */
@@ -28,13 +29,7 @@ const answerBytesMax = 2 * 1024 * 1024;
 const readBytesMax = 1024 * 1024;
 
 /** The most log entries per read: some milliseconds of work. */
-const spanEntriesMax = 4096;
-
-/** Entries of the first read backwards: few, because a read that is cut short lacks the end. */
-const spanEntriesFirst = 64;
-
-/** Records further apart in the log than this are read separately. */
-const gapEntriesMax = 32;
+const readEntriesMax = 1024;
 
 /** The place of a record, with the name of its stream. */
 export interface StreamPlace extends RecordPlace {
@@ -53,8 +48,6 @@ interface Job {
   bytes: number;
   /** The next record does not fit into the answer. */
   isFull: boolean;
-  /** How many log entries to read at once. */
-  spanEntries: number;
   readonly answer: Answer;
 }
 
@@ -63,15 +56,18 @@ export class RecordReader {
   readonly #source: RecordSource;
   /** The last entries read from disk. A client that reads page by page often continues within an
    * entry of many records: without this, each page would read and check that entry again. */
-  #lastRead: readonly Entry[] = [];
+  #lastRead: ReadonlyMap<Index, Entry> = new Map();
 
   constructor(source: RecordSource) {
     this.#source = source;
   }
 
   /** Reads records of a range, as many as exist and fit in one answer. A stream that does not exist
-   * has none. TRIMMED when the range begins at a trimmed record. */
+   * has none. TRIMMED when the range begins at a trimmed record. NOT_FOUND when the stream is not
+   * the one that the range means, or is deleted before the read has found its records. */
   read(stream: string, range: ReadRange, answer: (outcome: Outcome<RecordsRead>) => void): void {
+    const error = validateSameStream(this.#source.machine.stream(stream), stream, range.existedAt);
+    if (error !== null) return answer({ ok: false, error });
     findStart(this.#source, stream, range, (outcome) => {
       if (outcome.ok) this.#readFrom(stream, outcome.value, range, answer);
       else answer(outcome);
@@ -82,7 +78,7 @@ export class RecordReader {
    * answer. */
   readPlaces(places: readonly StreamPlace[], answer: Answer): void {
     const streamAt = (at: number): string => (places[at] as StreamPlace).stream;
-    this.#begin({ streamAt, places, answer }, { backwards: false, bytesMax: 0 });
+    this.#begin({ streamAt, places, answer }, { bytesMax: 0 });
   }
 
   #readFrom(
@@ -93,6 +89,7 @@ export class RecordReader {
   ): void {
     const { machine } = this.#source;
     const { key, backwards, limit } = range;
+    const streamId = machine.stream(stream)?.id ?? 0;
     const [fromSeq, endSeq] = backwards ? [firstSeq, start + 1] : [start, nextSeq];
     let wanted = Math.max(0, Math.min(limit, endSeq - fromSeq));
     const count = Math.min(wanted, recordsMax);
@@ -107,7 +104,7 @@ export class RecordReader {
       if (!outcome.ok) return answer(outcome);
       const records = outcome.value;
       const complete = records.length === wanted;
-      answer({ ok: true, value: { records, nextSeq, firstSeq, complete } });
+      answer({ ok: true, value: { records, streamId, nextSeq, firstSeq, complete } });
     };
     const places = backwards ? found.toReversed() : found;
     this.#begin({ streamAt: () => stream, places, answer: done }, range);
@@ -115,7 +112,7 @@ export class RecordReader {
 
   #begin(
     { streamAt, places, answer }: Pick<Job, 'streamAt' | 'places' | 'answer'>,
-    { backwards, bytesMax }: Pick<ReadRange, 'backwards' | 'bytesMax'>,
+    { bytesMax }: Pick<ReadRange, 'bytesMax'>,
   ): void {
     this.#fill({
       streamAt,
@@ -124,80 +121,61 @@ export class RecordReader {
       records: [],
       bytes: 0,
       isFull: false,
-      spanEntries: backwards ? spanEntriesFirst : spanEntriesMax,
       answer,
     });
   }
 
   #fill(job: Job): void {
+    const { core } = this.#source;
     while (!job.isFull && job.records.length < job.places.length) {
-      const { first, last } = nextInterval(job);
-      const entries = this.#source.core.entriesInMemory(first, last) ?? this.#readBefore(job);
-      if (entries === null) return this.#fillFromDisk(job, first, last);
-      take(job, entries);
+      const { index } = job.places[job.records.length] as RecordPlace;
+      const entry = core.entriesInMemory(index, index)?.[0] ?? this.#lastRead.get(index);
+      if (entry === undefined) return this.#fillFromDisk(job);
+      if (!take(job, entry)) return this.#fail(job, null);
     }
     job.answer({ ok: true, value: job.records });
   }
 
-  /** The last entries read from disk, if they contain the next record. They never change. */
-  #readBefore({ places, records }: Job): readonly Entry[] | null {
-    const { index } = places[records.length] as RecordPlace;
-    const entries = this.#lastRead;
-    const first = entries[0]?.index ?? Number.POSITIVE_INFINITY;
-    return index >= first && index < first + entries.length ? entries : null;
+  #fillFromDisk(job: Job): void {
+    this.#source.store.readRecords(nextIndexes(job), readBytesMax, (error, entries) => {
+      if (error !== null || entries[0] === null) return this.#fail(job, error);
+      const found = entries.filter((entry) => entry !== null);
+      this.#lastRead = new Map(found.map((entry) => [entry.index, entry]));
+      this.#fill(job);
+    });
   }
 
-  #fillFromDisk(job: Job, first: number, last: number): void {
-    this.#source.store.read(first, last, readBytesMax, (error, entries) => {
-      const before = job.records.length;
-      if (error === null) {
-        take(job, entries);
-        this.#lastRead = entries;
-      }
-      const isStuck = job.records.length === before && !job.isFull;
-      if (error !== null || (isStuck && first === last)) {
-        const place = job.places[before] as RecordPlace;
-        const errorInfo = missingError(this.#source, job.streamAt(before), place, error);
-        return job.answer({ ok: false, error: errorInfo });
-      }
-      // A read backwards that was cut short (by size, or because the newest entries are not on this
-      // disk yet) lacks the next record: read fewer entries.
-      if (isStuck) job.spanEntries = Math.max(1, Math.floor((last - first + 1) / 4));
-      else job.spanEntries = Math.min(spanEntriesMax, job.spanEntries * 2);
-      this.#fill(job);
+  /** Answers that the next record cannot be read. */
+  #fail({ places, records, streamAt, answer }: Job, error: DiskError | null): void {
+    const place = places[records.length] as RecordPlace;
+    answer({
+      ok: false,
+      error: missingError(this.#source, streamAt(records.length), place, error),
     });
   }
 }
 
-/** The log entries to read next: those of the next records, as long as they are close together. */
-function nextInterval(job: Job): { readonly first: number; readonly last: number } {
-  const { places, spanEntries } = job;
-  const from = (places[job.records.length] as RecordPlace).index;
-  let to = from;
-  for (let at = job.records.length + 1; at < places.length; at++) {
+/** The log entries of the next records. */
+function nextIndexes({ places, records }: Job): readonly Index[] {
+  const indexes: Index[] = [];
+  for (let at = records.length; at < places.length && indexes.length < readEntriesMax; at++) {
     const { index } = places[at] as RecordPlace;
-    const isFar = Math.abs(index - to) > gapEntriesMax || Math.abs(index - from) >= spanEntries;
-    if (isFar) break;
-    to = index;
+    if (index !== indexes.at(-1)) indexes.push(index);
   }
-  return { first: Math.min(from, to), last: Math.max(from, to) };
+  return indexes;
 }
 
-/** Takes the next records that are in these entries, which have consecutive indexes. */
-function take(job: Job, entries: readonly Entry[]): void {
-  const firstIndex = entries[0]?.index ?? 0;
-  let open: { readonly entry: Entry; readonly find: RecordsOfCommand } | undefined;
+/** Takes the next records that are in this entry. @returns false if the cleaner has removed one. */
+function take(job: Job, { index, term, timeMillis, data: command }: Entry): boolean {
+  const find = recordsIn(command);
   for (;;) {
     const place = job.places[job.records.length];
-    const entry = place === undefined ? undefined : entries[place.index - firstIndex];
-    if (place === undefined || entry === undefined) return;
-    if (open?.entry !== entry) open = { entry, find: recordsIn(entry.data) };
-    const { data, key } = open.find(job.streamAt(job.records.length), place.offset);
-    if (job.records.length > 0 && job.bytes + data.length > job.bytesMax) {
-      job.isFull = true;
-      return;
-    }
-    const { index, term, timeMillis } = entry;
+    if (place?.index !== index) return true;
+    const found = find(job.streamAt(job.records.length), place.offset);
+    if (found === null) return false;
+    const { data, key } = found;
+    job.isFull = job.records.length > 0 && job.bytes + data.length > job.bytesMax;
+    if (job.isFull) return true;
     const record = { seq: place.seq, index, term, timeMillis, data };
     job.records.push(key === undefined ? record : { ...record, key });
     job.bytes += data.length;
@@ -208,7 +186,7 @@ function take(job: Job, entries: readonly Entry[]): void {
 export interface RecordSource {
   readonly machine: Pick<Machine, 'stream' | 'locate' | 'locateKey' | 'timeInterval'>;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
-  readonly store: Pick<LogStore, 'read'>;
+  readonly store: Pick<LogStore, 'readRecords'>;
 }
 
 /** The ends of a stream, and where in it a read begins. */
@@ -257,6 +235,8 @@ class TimeSearch {
   readonly #timeMillis: number;
   readonly #backwards: boolean;
   readonly #found: Found;
+  /** The stream's id; undefined: it did not exist, so the search ends at once. */
+  #id: number | undefined;
   /** The stream's `nextSeq` when the search began. */
   #nextSeq = 1;
   /** The end of the present interval. */
@@ -281,11 +261,18 @@ class TimeSearch {
   }
 
   begin(): void {
+    this.#id = this.#source.machine.stream(this.#stream)?.id;
     this.#nextSeq = endsOf(this.#source, this.#stream).nextSeq;
     this.#search();
   }
 
   #search(): void {
+    const error = validateSameStream(
+      this.#source.machine.stream(this.#stream),
+      this.#stream,
+      this.#id,
+    );
+    if (error !== null) return this.#found({ ok: false, error });
     for (;;) {
       const { firstSeq } = endsOf(this.#source, this.#stream);
       // Skip records that were trimmed during the search.
@@ -315,9 +302,8 @@ class TimeSearch {
   }
 
   #readFromDisk(place: RecordPlace): void {
-    this.#source.store.read(place.index, place.index, 1, (error, entries) => {
-      const [entry] = entries;
-      if (error === null && entry !== undefined) this.#seen(place.seq, entry);
+    this.#source.store.readRecords([place.index], 1, (error, [entry = null]) => {
+      if (entry !== null) this.#seen(place.seq, entry);
       else {
         const errorInfo = missingError(this.#source, this.#stream, place, error);
         // The record was trimmed during the read: continue behind it.
@@ -348,13 +334,16 @@ function endsOf(
   return machine.stream(stream) ?? { firstSeq: 1, nextSeq: 1 };
 }
 
-/** Why a record's entry could not be read: TRIMMED if the record is gone, else DAMAGED. */
+/** Why a record's entry could not be read: NOT_FOUND if its stream is gone, TRIMMED if the
+ * record is, else DAMAGED. */
 function missingError(
   source: RecordSource,
   stream: string,
   { seq, index }: RecordPlace,
   error: DiskError | null,
 ): ErrorInfo {
+  const deleted = validateSameStream(source.machine.stream(stream), stream, index);
+  if (deleted !== null) return deleted;
   const { firstSeq } = endsOf(source, stream);
   if (seq < firstSeq) return trimmed(stream, seq, firstSeq);
   return { code: 'DAMAGED', message: error?.message ?? `log entry ${index} is not on disk` };

@@ -7,10 +7,12 @@
  */
 
 import { rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { pipe } from 'it-pipe';
 import { QuorateError } from '../../base/errors.js';
+import type { Store } from '../../base/store.js';
 import type { Machine } from '../../machine/machine.js';
 import { machineVersions } from '../../machine/versions.js';
 import type { Entry, Index } from '../../raft/types.js';
@@ -20,14 +22,13 @@ import { NodeDisk } from '../../storage/disk/node-disk.js';
 import type { BackupAbout } from '../../storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../../storage/offline/backup-reader.js';
 import { type BackupWriter, beginBackup } from '../../storage/offline/backup-writer.js';
-import type { SegmentRange } from '../../storage/segments/segment-index.js';
-import { addRange } from '../../storage/snapshots/foreign-segments.js';
 import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { TransferPart } from '../../wire/peer/transfer-position.js';
 import { finished, promised } from '../folder/disk-faults.js';
 import { newHash } from '../folder/snapshots.js';
+import { withTemporaryStore } from './temporary-store.js';
 
 const readDeps = { disk: new NodeDisk(), checksum: crc32, newHash };
 
@@ -86,9 +87,9 @@ export async function saveBackup(
   process.once('exit', interrupted);
   try {
     await pipe(sent.parts, (parts) => writeParts(writer, { ...sent, parts }, reported));
-    const { backup, machine } = await readWhole(writer.path, () => {});
+    const summary = await verifyBackup(writer.path, () => {}, plan.directory);
     await wait((done) => writer.settle(done));
-    return summaryOf(file, backup, machine);
+    return { ...summary, file };
   } catch (error) {
     await new Promise<void>((done) => writer.abandon(done));
     throw error;
@@ -97,10 +98,13 @@ export async function saveBackup(
   }
 }
 
-/** Reads a backup file to its end. @throws QuorateError when it is damaged or incomplete. */
-export async function verifyBackup(file: string, reported: Reported): Promise<BackupSummary> {
-  const { backup, machine } = await readWhole(file, reported);
-  return summaryOf(file, backup, machine);
+/** Reads a backup file to its end. @param parent the directory for a temporary store
+ * @throws QuorateError when it is damaged or incomplete. */
+export function verifyBackup(file: string, reported: Reported, parent = tmpdir()): Promise<BackupSummary> {
+  return withTemporaryStore(file, parent, async (store) => {
+    const { backup, machine } = await readWhole(file, reported, store);
+    return summaryOf(file, backup, machine);
+  });
 }
 
 async function writeParts(
@@ -124,20 +128,22 @@ async function writeParts(
 }
 
 /** Reads a backup with its state, and checks that no record is missing.
+ * @param store an empty one, for the rows of the machine. @default they stay in memory
  * @throws QuorateError when it is damaged or incomplete. */
 export async function readWhole(
   file: string,
   progress: Reported,
+  store?: Store,
 ): Promise<{ readonly backup: ReadBackup; readonly machine: Machine }> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
     const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
     throw new QuorateError('BAD_REQUEST', `${file} is a folder: ${todo}`);
   }
-  const there: SegmentRange[] = [];
+  const there: Runs = { firsts: [], lasts: [] };
   let machine: Machine | null = null;
   const sink = {
     entries: (entries: readonly Entry[], done: Done): void => {
-      for (const { index } of entries) addRange(there, { segmentId: 0, first: index, last: index });
+      for (const { index } of entries) addToRuns(there, index);
       done(null);
     },
     state: (header: SnapshotHeader): SnapshotSink | string => {
@@ -145,9 +151,10 @@ export async function readWhole(
       if (header.version > newest) {
         return `it needs state machine version ${header.version}, this program has ${newest}`;
       }
-      return machineSink(header, (restored) => {
+      const keep = (restored: Machine): void => {
         machine = restored;
-      });
+      };
+      return machineSink(header, keep, store);
     },
     progress,
   };
@@ -158,35 +165,42 @@ export async function readWhole(
   });
   const state = machine as Machine | null;
   if (state === null) throw new QuorateError('DAMAGED', `${file}: a backup without a state`);
-  const missing = missingRecords(state, there);
+  const missing = firstMissing(state, there);
   if (missing !== null) {
     const message =
-      `${file}: records of entries ${missing.first} … ${missing.last} are missing: the server ` +
+      `${file}: records are missing, first in entry ${missing}: the server ` +
       'that it was taken from cannot read them; take the backup from another one (-t)';
     throw new QuorateError('DAMAGED', message);
   }
   return { backup, machine: state };
 }
 
-/** The first missing entries with records that are still kept; null: none are missing. */
-function missingRecords(
-  machine: Machine,
-  there: readonly SegmentRange[],
-): { readonly first: Index; readonly last: Index } | null {
-  const gaps: { first: Index; last: Index }[] = [];
-  let next = 1;
-  for (const { first, last } of [...there, behind(machine.appliedIndex)]) {
-    if (first > next) gaps.push({ first: next, last: first - 1 });
-    next = last + 1;
-  }
-  const retainedRanges = machine.countRecords(gaps);
-  retainedRanges.look(Number.POSITIVE_INFINITY);
-  const empty = new Set(retainedRanges.empty.map(({ first }) => first));
-  return gaps.find(({ first }) => !empty.has(first)) ?? null;
+/** Runs of consecutive entries, ascending. Plain numbers, because there may be millions. */
+interface Runs {
+  readonly firsts: Index[];
+  readonly lasts: Index[];
 }
 
-function behind(index: Index): { readonly first: Index; readonly last: Index } {
-  return { first: index + 1, last: index + 1 };
+function addToRuns({ firsts, lasts }: Runs, index: Index): void {
+  if (lasts.at(-1) === index - 1) lasts.pop();
+  else firsts.push(index);
+  lasts.push(index);
+}
+
+/** The first missing entry with records that are still kept; null: none is missing. */
+function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
+  let at = 0;
+  const retained = machine.retainedRecords();
+  try {
+    for (const entry of retained.entries({ first: 1, last: machine.appliedIndex })) {
+      if (entry === null) continue;
+      while (at < lasts.length && (lasts[at] as Index) < entry.index) at++;
+      if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
+    }
+    return null;
+  } finally {
+    retained.release();
+  }
 }
 
 /** Summarizes a backup that was read. */

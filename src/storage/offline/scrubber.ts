@@ -1,6 +1,7 @@
 /**
  * Checks files of a running server that are no longer written to: all segments but the newest, the
- * archive, snapshots. Most are not read for months, and disks lose data silently. The scrubber
+ * archive, snapshots. Then it has the store checked.
+ * Most are not read for months, and disks lose data silently. The scrubber
  * reads small pieces at a limited rate, to not slow down the server. It finds the files on disk
  * alone and locks nothing. A file that disappears meanwhile was no longer needed.
  *
@@ -28,6 +29,7 @@ import {
   type SegmentHeader,
   sectorBytes,
 } from '../segments/segment-header.js';
+import type { SegmentRange } from '../segments/segment-index.js';
 import { SegmentAudit } from '../segments/segment-scan.js';
 import { snapshotsFolder } from '../snapshots/snapshot-files.js';
 import type { NewHash } from '../snapshots/snapshot-format.js';
@@ -51,12 +53,21 @@ export interface ScrubPace {
   readonly roundMillis?: number;
 }
 
+/** Scrubs the store, and reports its damage by itself. @returns a function that stops it */
+export type StoreScrub = (
+  bytesPerSecond: number,
+  onProgress: (bytes: number) => void,
+  done: () => void,
+) => () => void;
+
 /** Dependencies of a scrubber. */
 export interface ScrubberDeps {
   readonly disk: Disk;
   readonly checksum: Checksum;
   readonly newHash: NewHash;
   readonly clock: Clock;
+  /** @default the store is not scrubbed */
+  readonly store?: StoreScrub | undefined;
 }
 
 export class Scrubber implements Scrub {
@@ -73,6 +84,7 @@ export class Scrubber implements Scrub {
   #total = 0;
   #rounds = 0;
   #hasFound = false;
+  #stopStore: (() => void) | null = null;
 
   /** @param directory the data folder. */
   constructor(directory: string, pace: ScrubPace, deps: ScrubberDeps) {
@@ -96,6 +108,7 @@ export class Scrubber implements Scrub {
   stop(): void {
     this.#listener = null;
     this.#timer?.cancel();
+    this.#stopStore?.();
     this.#readOn(stopped);
   }
 
@@ -114,10 +127,19 @@ export class Scrubber implements Scrub {
         disk.list(`${this.#directory}/${snapshotsFolder}`, (_error, snapshots) => {
           const kept = snapshots.filter((name) => name.endsWith('.snapshot'));
           const steps = [...files, ...kept.map((name) => this.#snapshot(name))];
-          inSequence(steps, () => this.#ended(beganAt));
+          inSequence(steps, () => this.#scrubStore(() => this.#ended(beganAt)));
         });
       });
     });
+  }
+
+  #scrubStore(done: () => void): void {
+    const { store } = this.#deps;
+    if (store === undefined || this.#listener === null) return done();
+    const onProgress = (bytes: number): void => {
+      this.#bytes += bytes;
+    };
+    this.#stopStore = store(this.#pace.bytesPerSecond, onProgress, done);
   }
 
   #ended(beganAt: number): void {
@@ -133,12 +155,12 @@ export class Scrubber implements Scrub {
 
   /** The steps for the archive, then for all live segments but the newest. */
   #segments(names: readonly string[], manifest: Manifest | null): readonly Step[] {
-    const lasts = new Map<number, number>();
-    for (const { segmentId, last } of manifest?.archive ?? []) lasts.set(segmentId, last);
+    const archive = manifest?.archive ?? [];
+    const archived = archive.map(({ segmentId }) => segmentId);
     const live = liveSegments(names, manifest);
     return [
-      ...stepsOf([...lasts.keys(), ...live.slice(0, -1)], (id, next) => this.#measure(id, next)),
-      ...stepsOf(lasts, ([id, last], next) => this.#archived(id, last, next)),
+      ...stepsOf([...archived, ...live.slice(0, -1)], (id, next) => this.#measure(id, next)),
+      ...stepsOf(archive, (range, next) => this.#archived(range, next)),
       ...stepsOf(live.slice(0, -1), (id, next) => this.#closed(id, next)),
     ];
   }
@@ -165,11 +187,11 @@ export class Scrubber implements Scrub {
     });
   }
 
-  #archived(segmentId: number, last: number, done: Done): void {
+  #archived({ segmentId, first, last }: SegmentRange, done: Done): void {
     this.#audit(segmentId, 'records', done, (file, audit) => {
-      const { entriesFrom } = audit;
-      if (audit.faults.length > 0 || entriesFrom === null || entriesFrom.first > last) return;
-      const entries = { first: entriesFrom.first, last };
+      // A file of the cleaner may have a single batch, and so no good one.
+      const entries = { first: audit.entriesFrom?.first ?? first, last };
+      if (audit.faults.length > 0 || entries.first > last) return;
       const reason = 'batches are missing';
       this.#found({ kind: 'records', file, offset: audit.end.offset, entries, reason });
     });
