@@ -232,7 +232,7 @@ test('the keys of a lease go with it, all in one revision; those of others stay'
   stage.put('d', 8);
   stage.put('c', 8);
   const reply = stage.revoke(7);
-  assert.equal(reply, { kind: 'leaseRevoked', keys: 2, revision: 2, index: 103, term: 3 });
+  assert.equal(reply, { kind: 'leaseRevoked', keys: 2, revision: 7, index: 103, term: 3 });
   assert.equal(stage.gone, [['a', 'b']]);
   stage.read(0);
   stage.read(20_000);
@@ -303,7 +303,8 @@ test('random courses go as the model says, through snapshots too', () => {
     const model = new LeaseModel();
     let leaseMillis = 0;
     const modelKeys = (lease: LeaseId): number =>
-      [...stage.leaseOf.values()].filter((one) => one.lease === lease).length;
+      [...stage.store.reader.list({ from: '', end: null })].filter((one) => one?.lease === lease)
+        .length;
     for (let step = 0; step < 400; step++) {
       const any = (): LeaseId => ofEtcd[rng.below(20)] ?? 95 + rng.below(40);
       leaseMillis += rng.below(1500);
