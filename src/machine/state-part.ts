@@ -11,9 +11,9 @@ import type { LogBase } from '../raft/types.js';
 import type { ApplyMeta, Command, Reply } from './commands/commands.js';
 import type { StateRow } from './snapshot/state-rows.js';
 
-/** The estimated memory of a part of the state, bytes. */
+/** The estimated size of a part of the state, bytes. */
 export interface Weight {
-  /** All of its memory. */
+  /** All that it keeps, in the store and on the heap. */
   readonly total: number;
   /** The share in the JavaScript heap. */
   readonly heap: number;
@@ -49,6 +49,6 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   restore(row: Row, base: LogBase): void;
   /** Called after the last row. @throws StateRowError when rows of this part are missing. */
   restored(base: LogBase): void;
-  /** Its memory. @default little, because it has a limit of its own */
+  /** Its size. @default little, because it has a limit of its own */
   readonly weight?: Weight;
 }
