@@ -34,10 +34,10 @@ export class MachineImporting {
   /** The history is complete from this revision on. */
   #completeFrom = 0;
 
-  /** The memory of the keys and znodes so far. */
-  get weight(): Weight {
-    const [keys, znodes] = [this.#parts.keys.weight, this.#parts.znodes.weight];
-    return { heap: keys.heap + znodes.heap, total: keys.total + znodes.total };
+  /** The estimated memory of the rows so far, which have no store. */
+  get memory(): Weight {
+    const { overlayBytes, overlayHeapBytes } = this.#parts.rows;
+    return { heap: overlayHeapBytes, total: overlayBytes };
   }
 
   /** Begins to add ZooKeeper's tree. A session needs its lease first. */

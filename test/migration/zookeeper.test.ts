@@ -170,6 +170,10 @@ async function checkChanges(folder: string): Promise<void> {
   for (const folders of [{ folder: `${folder}-not` }, { folder, logDir: `${folder}-not` }]) {
     assert.match(String(await importZooKeeper(folders).catch(String)), '-not does not exist: name');
   }
+  const refusalAt = (heap: number, total: number) =>
+    importZooKeeper({ folder }, { heap, total }).then(() => 'imported', String);
+  assert.match(await refusalAt(1000, 1e9), "the znodes do not fit into Node's heap");
+  assert.match(await refusalAt(1e9, 1000), 'the znodes do not fit into the memory of this machine');
 }
 
 testWithZooKeeper('nodes and sessions move from ZooKeeper to Quorate, and back', () =>

@@ -32,7 +32,7 @@ test('the state gets a share of the memory and of the heap, but buffers stop gro
   assert.is(memoryBudget(null, { ...memory, heap: 2 ** 28 }).stateHeap, 2 ** 26);
 });
 
-test('the doctor reports too little memory, and settings that the machine cannot keep', async () => {
+test('the doctor reports too little memory, and settings that exceed the machine', async () => {
   const small = { ...memory, container: gibibyte / 4 };
   assert.match(checkMemory(null, small).message, /256 MiB.*give it 512 MiB/);
   assert.match(checkMemory(gibibyte, small).message, /only 256 MiB: lower memory-bytes-max/);

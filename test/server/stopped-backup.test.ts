@@ -30,7 +30,11 @@ test('all that a compacted log has comes back, to its last entry', async () => {
   const file = path.join(folder, 'stopped.backup');
   const saved = await saveStopped(file, data, reported);
   assert.is(saved.server, 'a');
-  assert.equal(fs.readdirSync(path.join(data, 'snapshots')), [], 'its snapshot is in the store now');
+  assert.equal(
+    fs.readdirSync(path.join(data, 'snapshots')),
+    [],
+    'its snapshot is in the store now',
+  );
   assert.not.ok(fs.readdirSync(folder).some((name) => name.endsWith('.tmp')));
   assert.equal(await verifyBackup(file, reported), saved);
 

@@ -1,7 +1,7 @@
 /**
- * The operations of a client on a stream that is deleted and created again and again. No read and no
- * follow may mix two streams of that name, and each says NOT_FOUND only after a deletion. The model
- * of the machine checks the replies of writes.
+ * The operations of a client on a stream that is deleted and created again and again. No read and
+ * no follow may mix two streams of that name, and each says NOT_FOUND only after a deletion. The
+ * model of the machine checks the replies of writes.
  */
 
 import type { QuorateError } from '../../src/base/errors.js';

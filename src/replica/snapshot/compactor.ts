@@ -1,7 +1,8 @@
 /**
  * Decides when the log drops its beginning, and how much of it. The store's checkpoint covers all
- * that is dropped. Every server keeps some entries before it, because it may lead soon. Files with records that are still
- * needed become the archive. It is checked again regularly, because records are trimmed.
+ * that is dropped. Every server keeps some entries before it, because it may lead soon. Files
+ * with records that are still needed become the archive. It is checked again regularly, because
+ * records are trimmed.
  *
  * A leader keeps more for followers that are behind. Only a snapshot can replace dropped entries,
  * and the log must still have those after the snapshot, or the follower needs another one

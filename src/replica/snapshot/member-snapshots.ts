@@ -1,8 +1,8 @@
 /**
- * The snapshots of a running member. It writes checkpoints, compacts its log behind them, and sends snapshots to
- * clients as backups and to followers that need entries from before its log. If it is such a
- * follower itself, it receives one from its leader. Each task has a part of its own. This one
- * connects them, and checks what the leader offers.
+ * The snapshots of a running member. It writes checkpoints, compacts its log behind them, and
+ * sends snapshots to clients as backups and to followers that need entries from before its log. If
+ * it is such a follower itself, it receives one from its leader. Each task has a part of its own.
+ * This one connects them, and checks what the leader offers.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -10,8 +10,7 @@ import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
-import type { LogStore, Scrub } from '../../storage/log/log-store.js';
-import { segmentBytesMaxDefault } from '../../storage/log/wal-options.js';
+import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import type { PeerId } from '../../transport/api/transport.js';
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';

@@ -5,7 +5,7 @@
 
 import { statfsSync } from 'node:fs';
 import { QuorateError } from '../../base/errors.js';
-import { segmentBytesMaxDefault } from '../../storage/log/wal-options.js';
+import { segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 
 const mebibyte = 1024 * 1024;
 

@@ -38,13 +38,13 @@ export async function exportEtcd(
   try {
     await save(temporary);
     return await withTemporaryStore(temporary, path.dirname(file), async (store) => {
-    const { machine } = await readWhole(temporary, reported, store);
-    const written = await write(temporary, machine);
-    await fs.promises.rename(temporary, file);
-    await wait((done) => new NodeDisk().syncDirectory(path.dirname(path.resolve(file)), done));
-    const { revision, streamCount: streams } = machine;
-    return { ...etcdSummary({ file, ...written, revision }, machine), streams };
-});
+      const { machine } = await readWhole(temporary, reported, store);
+      const written = await write(temporary, machine);
+      await fs.promises.rename(temporary, file);
+      await wait((done) => new NodeDisk().syncDirectory(path.dirname(path.resolve(file)), done));
+      const { revision, streamCount: streams } = machine;
+      return { ...etcdSummary({ file, ...written, revision }, machine), streams };
+    });
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error;
     const message = `cannot write ${file}: ${error.message}; choose another disk`;

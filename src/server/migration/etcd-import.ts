@@ -14,10 +14,9 @@ import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
 import { bumpedFloor, floorAt } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
-import type { Weight as StateBounds } from '../../machine/state-part.js';
+import type { Weight } from '../../machine/state-part.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { Reported } from '../offline/backup.js';
-import { stateBounds } from '../state-bounds.js';
 import type { BoltEntry } from './bolt-format.js';
 import { BoltReader, isBoltFile } from './bolt-reader.js';
 import {
@@ -31,6 +30,7 @@ import {
   subRevisionOf,
 } from './etcd-file.js';
 import { authBucketNames, authRowsOf } from './etcd-users.js';
+import { importBounds, validateImportMemory } from './import-memory.js';
 
 const hashBytes = 32;
 
@@ -64,7 +64,7 @@ export function isEtcdSnapshot(file: string): boolean {
 export async function importEtcd(
   file: string,
   reported: Reported,
-  bounds = stateBounds(null) as StateBounds,
+  bounds = importBounds(),
   bump = 0,
 ): Promise<Imported> {
   const opened = fs.openSync(file, 'r');
@@ -107,7 +107,7 @@ async function checkedHash(
 
 async function stateOf(
   reader: BoltReader,
-  bounds: StateBounds,
+  bounds: Weight,
   bump: number,
   progressed: () => void,
 ): Promise<{ readonly machine: Machine; readonly revision: number }> {
@@ -128,8 +128,7 @@ async function stateOf(
     revision = Math.max(revision, pair.modRevision);
     // An entry without a key only raises the revision. A key that is too long is gone by now.
     if (pair.key.length > 0 && pair.key.length <= keyBytesMax) importing.change(pair);
-    const { heap, total } = importing.weight;
-    if (heap > bounds.heap || total > bounds.total) throw tooMuch(heap > bounds.heap);
+    validateImportMemory('keys', importing.memory, bounds);
     if (++changes % changesPerTurn > 0) continue;
     progressed();
     await nextTurn();
@@ -166,11 +165,4 @@ function tooLong(what: string, key: Uint8Array, bytes: number, bytesMax: number)
     `${what} ${shown} has ${bytes} bytes, and Quorate allows ${bytesMax}: delete the key in ` +
     'etcd, run etcdctl compact, and take a new snapshot';
   return new QuorateError('BAD_REQUEST', message);
-}
-
-function tooMuch(isHeap: boolean): QuorateError {
-  const advice = isHeap
-    ? "Node's heap: raise it with NODE_OPTIONS=--max-old-space-size=MEGABYTES"
-    : 'the memory of this machine: use one with more memory';
-  return new QuorateError('BAD_REQUEST', `the keys do not fit into ${advice}`);
 }

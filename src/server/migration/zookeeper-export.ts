@@ -60,19 +60,19 @@ export async function exportZooKeeper(
     process.once('exit', remove);
     await save(temporary);
     return await withTemporaryStore(temporary, folder, async (store) => {
-    const { machine } = await readWhole(temporary, reported, store);
-    const { tree, sessions } = machine.znodes;
-    const { acls, hasTtlNodes } = surveyOf(tree);
-    await fs.promises.writeFile(temporary, sealed(partsOf(machine, acls)), { flush: true });
-    // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
-    const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
-    const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
-    fs.mkdirSync(below, { recursive: true });
-    await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
-    await wait((done) => new NodeDisk().syncDirectory(below, done));
-    const { count: znodes, ephemerals } = tree.totals;
-    return { folder, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
-});
+      const { machine } = await readWhole(temporary, reported, store);
+      const { tree, sessions } = machine.znodes;
+      const { acls, hasTtlNodes } = surveyOf(tree);
+      await fs.promises.writeFile(temporary, sealed(partsOf(machine, acls)), { flush: true });
+      // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
+      const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
+      const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
+      fs.mkdirSync(below, { recursive: true });
+      await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
+      await wait((done) => new NodeDisk().syncDirectory(below, done));
+      const { count: znodes, ephemerals } = tree.totals;
+      return { folder, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
+    });
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error;
     const message = `cannot write ${folder}: ${error.message}; choose another folder`;

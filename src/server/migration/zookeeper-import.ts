@@ -16,12 +16,14 @@ import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
 import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import type { Weight } from '../../machine/state-part.js';
 import { permission } from '../../machine/znodes/acl.js';
 import type { ImportedZnode } from '../../machine/znodes/znode-importing.js';
 import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import { passwordBytes } from '../../machine/znodes/znodes.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
+import { importBounds, validateImportMemory } from './import-memory.js';
 import {
   filesOf,
   type NumberedFile,
@@ -47,12 +49,14 @@ export interface ZooKeeperFolders {
 
 const otherServer = 'use the folder of another server';
 
-/** @throws QuorateError when files are missing or damaged, or a node exceeds the limits. */
-export async function importZooKeeper({
-  folder,
-  logDir = folder,
-  withoutLog = false,
-}: ZooKeeperFolders): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
+/** Estimated bytes in V8 of a `StoredNode`, without its path and data. */
+const storedNodeCost = 400;
+
+/** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
+export async function importZooKeeper(
+  { folder, logDir = folder, withoutLog = false }: ZooKeeperFolders,
+  bounds = importBounds(),
+): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
   if (!existsSync(folder)) throw refusal(`${folder} does not exist: name ZooKeeper's dataDir`);
   if (!existsSync(logDir)) throw refusal(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
   const snapshots = reading(folder, () => filesOf(folder, 'snapshot'));
@@ -64,7 +68,7 @@ export async function importZooKeeper({
   }
   const { state, zxid: from } = newestOf(snapshots);
   const zxid = await replay(state, from, logs);
-  const machine = reading(folder, () => machineOf(state, zxid));
+  const machine = reading(folder, () => machineOf(state, zxid, bounds));
   const { tree, sessions } = machine.znodes;
   const { count: znodes, ephemerals } = tree.totals;
   const counts = { znodes, ephemerals, sessions: sessions.size };
@@ -112,7 +116,7 @@ async function replay(state: StoredState, from: number, logs: readonly NumberedF
   return last;
 }
 
-function machineOf(state: StoredState, last: number): Machine {
+function machineOf(state: StoredState, last: number, bounds: Weight): Machine {
   const nowMillis = Date.now();
   const floor = floorAt(nowMillis);
   // Clients may have seen later zxids: an election raises the zxid without a transaction.
@@ -126,9 +130,24 @@ function machineOf(state: StoredState, last: number): Machine {
   for (const [id, timeoutMillis] of state.sessions) importing.lease(id, timeoutMillis);
   const passwords = new Map([...state.sessions.keys()].map((id) => [id, passwordOf(id)]));
   const tree = importing.znodes({ zxid, nodes: state.nodes.size }, passwords);
-  for (const node of nodesOf(state)) tree.add(node);
+  const source = memoryOf(state);
+  const left = { heap: bounds.heap - source.heap, total: bounds.total - source.total };
+  for (const node of nodesOf(state)) {
+    tree.add(node);
+    validateImportMemory('znodes', importing.memory, left);
+  }
   tree.finish();
   return importing.finish(1, 0, nowMillis, floor);
+}
+
+/** ZooKeeper's state stays in memory while the machine is built. */
+function memoryOf({ nodes }: StoredState): Weight {
+  let [heap, dataBytes] = [0, 0];
+  for (const [path, { data }] of nodes) {
+    heap += storedNodeCost + path.length;
+    dataBytes += data?.length ?? 0;
+  }
+  return { heap, total: heap + dataBytes };
 }
 
 /** Curator would connect to the old servers in this node. ZooKeeper 3.4 does not have it. */

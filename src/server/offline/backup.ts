@@ -100,7 +100,11 @@ export async function saveBackup(
 
 /** Reads a backup file to its end. @param parent the directory for a temporary store
  * @throws QuorateError when it is damaged or incomplete. */
-export function verifyBackup(file: string, reported: Reported, parent = tmpdir()): Promise<BackupSummary> {
+export function verifyBackup(
+  file: string,
+  reported: Reported,
+  parent = tmpdir(),
+): Promise<BackupSummary> {
   return withTemporaryStore(file, parent, async (store) => {
     const { backup, machine } = await readWhole(file, reported, store);
     return summaryOf(file, backup, machine);

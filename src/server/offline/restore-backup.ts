@@ -94,7 +94,9 @@ export function restoreBackup(
   words: RestoreWords,
   reported: Reported,
 ): Promise<RestoredCluster> {
-  if (isEtcdSnapshot(file)) return restoreFrom(() => fromEtcd(file, words, reported), words, reported);
+  if (isEtcdSnapshot(file)) {
+    return restoreFrom(() => fromEtcd(file, words, reported), words, reported);
+  }
   return withTemporaryStore(file, tmpdir(), (store) =>
     restoreFrom(() => fromBackup(file, words, reported, store), words, reported),
   );
@@ -171,7 +173,12 @@ export interface Source<From = RestoredCluster['from']> {
   readonly backup: NewFolderOrder['backup'];
 }
 
-async function fromBackup(file: string, words: RestoreWords, reported: Reported, store: Store | undefined): Promise<Source> {
+async function fromBackup(
+  file: string,
+  words: RestoreWords,
+  reported: Reported,
+  store: Store | undefined,
+): Promise<Source> {
   const { backup, machine } = await readWhole(file, reported, store);
   const from = summaryOf(file, backup, machine);
   const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;

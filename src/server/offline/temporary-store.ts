@@ -36,7 +36,11 @@ export async function withTemporaryStore<T>(
   process.once('exit', remove);
   try {
     const store = await openStore(directory).catch(fail);
-    return await use(store).finally(() => new Promise<void>((closed) => store.close(closed)));
+    try {
+      return await use(store);
+    } finally {
+      await new Promise<void>((closed) => store.close(closed));
+    }
   } finally {
     process.off('exit', remove);
     remove();

@@ -231,7 +231,7 @@ class Verification implements CheckListener {
     if (isReplaceable && (error.code === 'ENOENT' || error.code === 'NOT_ADMITTED')) return;
     const todo = isReplaceable
       ? 'delete that directory: the next start builds it again'
-      : 'let this server repair itself from the other members, or restore a backup if there are none';
+      : 'let this server repair itself from the other members; without any, restore a backup';
     this.#whole('damage', storeName, error.message, todo);
   }
 

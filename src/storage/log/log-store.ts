@@ -12,6 +12,9 @@ import type {
 } from '../../raft/types.js';
 import type { DamagedPlace, DiskError, Done } from '../disk/disk.js';
 
+/** Default length of a segment, bytes. */
+export const segmentBytesMaxDefault = 64 * 1024 * 1024;
+
 /** A write of the core: truncates from `truncateFrom` on, then stores hard state and entries. */
 export interface LogBatch {
   readonly truncateFrom: Index | null;

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { Checksum, Disk, DiskError } from '../disk/disk.js';
+import { segmentBytesMaxDefault } from './log-store.js';
 
 /** Options of the write-ahead log. */
 export interface WalOptions {
@@ -58,9 +59,6 @@ export interface WalDeps {
   /** @default nothing is measured */
   readonly meters?: Meters | undefined;
 }
-
-/** Default length of a segment, bytes. */
-export const segmentBytesMaxDefault = 64 * 1024 * 1024;
 
 const walDefaults = {
   segmentBytesMax: segmentBytesMaxDefault,
