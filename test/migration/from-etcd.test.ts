@@ -99,8 +99,8 @@ testWithEtcd('keys or values beyond the limits are refused', () =>
     assert.is(await restore(), '');
     const tight = importEtcd(`${folder}/db`, quiet, { heap: 100, total: 1e9 });
     assert.match(await refusal(tight), /do not fit into Node's heap/);
-    const small = importEtcd(`${folder}/db`, quiet, { heap: 1e9, total: 100 });
-    assert.match(await refusal(small), /do not fit into the memory of this machine/);
+    const full = importEtcd(`${folder}/db`, quiet, { heap: 1e9, total: 100 });
+    assert.match(await refusal(full), /do not fit into the memory of this machine/);
   }),
 );
 
