@@ -11,13 +11,17 @@ import type { LogBase } from '../raft/types.js';
 import type { ApplyMeta, Command, Reply } from './commands/commands.js';
 import type { StateRow } from './snapshot/state-rows.js';
 
-/** The estimated memory of a part of the state, bytes. */
+/** The estimated size of a part of the state, bytes. */
 export interface Weight {
-  /** All of its memory. */
+  /** All that it keeps, in the store and on the heap. */
   readonly total: number;
   /** The share in the JavaScript heap. */
   readonly heap: number;
 }
+
+/** Which rows of the store a frozen state contains. `replicated`: only those that are equal on
+ * servers with equal states. */
+export type FreezeScope = 'all' | 'replicated';
 
 /** The state of a part at one moment. */
 export interface FrozenPart {
@@ -38,8 +42,10 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   /** Writes the rows of its tables whose changes it has collected in memory. It is called before
    * the rows are read as a whole, or taken as a batch. @default it writes rows at once */
   flush?(): void;
+  /** See `Machine.sweep`. @default it removes rows at once */
+  sweep?(): boolean;
   /** Returns the present state. The call itself is cheap. */
-  freeze(): FrozenPart;
+  freeze(scope: FreezeScope): FrozenPart;
   /**
    * Restores the next row; rows come in the order of their table. It keeps no view of the row's
    * bytes.
@@ -49,6 +55,6 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   restore(row: Row, base: LogBase): void;
   /** Called after the last row. @throws StateRowError when rows of this part are missing. */
   restored(base: LogBase): void;
-  /** Its memory. @default little, because it has a limit of its own */
+  /** Its size. @default little, because it has a limit of its own */
   readonly weight?: Weight;
 }

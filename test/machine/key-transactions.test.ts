@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { commandBytesMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
 import type { KeyCommand, KeyOp, RangeResult } from '../../src/machine/commands/key-commands.js';
-import { type TakeVersion, TreeView } from '../../src/machine/keys/key-tree.js';
+import { Rows } from '../../src/machine/store/rows.js';
 import { Bench, outcome, text } from './fixtures.js';
 import { compare, compareValue, keyIn, put, range, remove, txn } from './key-ops.js';
 import { stateHash } from './state-hash.js';
@@ -227,26 +227,17 @@ test('an answer that would be too large is refused before anything is done', () 
   assert.is(outcome(made.apply({ ...remove('a..'), tag: null })), 'deleted');
 });
 
-/** How many entries of the tree are looked at meanwhile. */
+/** How many rows are scanned meanwhile. */
 function lookedAt(work: () => void): number {
-  const { ascend, descend } = TreeView.prototype;
+  const { scan } = Rows.prototype;
   let count = 0;
-  const counted =
-    (take: TakeVersion): TakeVersion =>
-    (version) => {
-      count += 1;
-      return take(version);
-    };
-  TreeView.prototype.ascend = function (from, take, revision) {
-    return ascend.call(this, from, counted(take), revision);
-  };
-  TreeView.prototype.descend = function (below, take, revision) {
-    return descend.call(this, below, counted(take), revision);
+  Rows.prototype.scan = function (span, direction, take) {
+    scan.call(this, span, direction, (key, value) => ++count > 0 && take(key, value));
   };
   try {
     work();
   } finally {
-    Object.assign(TreeView.prototype, { ascend, descend });
+    Rows.prototype.scan = scan;
   }
   return count;
 }

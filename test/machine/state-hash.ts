@@ -14,21 +14,24 @@ const { freeze } = Machine.prototype;
 
 /** The hash of a machine's whole state. */
 export function stateHash(machine: Machine): string {
-  return frozenHash(freeze.call(machine));
+  return frozenHash(freeze.call(machine, 'replicated'), machine);
 }
 
 /** The same of a part of a state. */
 export function rowsHash(rows: Iterable<StateRow>): string {
-  return frozenHash({
-    base,
-    timeMillis: 0,
-    version: 1,
-    rows: rows[Symbol.iterator](),
-    done: () => {},
-  });
+  return frozenHash(
+    {
+      base,
+      timeMillis: 0,
+      version: 1,
+      rows: rows[Symbol.iterator](),
+      done: () => {},
+    },
+    new Machine(base),
+  );
 }
 
-function frozenHash(frozen: FrozenState): string {
+function frozenHash(frozen: FrozenState, keysOf: Machine): string {
   const turns: (() => void)[] = [];
   const after = (_: number, then: () => void) => {
     turns.push(then);
@@ -36,7 +39,7 @@ function frozenHash(frozen: FrozenState): string {
   };
   let hash = '';
   new StateHashing(
-    { freeze: () => frozen },
+    { freeze: () => frozen, freezeKeys: () => keysOf.freezeKeys() },
     { monotonicMillis: () => 0, after } as unknown as Clock,
     (found) => {
       hash = found;

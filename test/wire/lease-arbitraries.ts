@@ -116,6 +116,7 @@ export const leaseRow: fc.Arbitrary<StateRow> = fc.oneof(
     uptimeMillis: counter,
     leaseMillis: counter,
     lastGiven: counter,
+    unchecked: fc.option(leaseId),
   }),
   fc.record({
     kind: fc.constantFrom('lease' as const, 'keyLease' as const),

@@ -77,18 +77,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     changes: counter,
   }),
   fc.record({ kind: fc.constant('revisionGap' as const), after: counter, before: counter }),
-  fc.record({
-    kind: fc.constant('keyVersion' as const),
-    key: bytes,
-    createRevision: counter,
-    modRevision: counter,
-    version: counter,
-    lease: counter,
-    subRevision: u32,
-    valueBytes: u32,
-    part: bytes,
-  }),
-  fc.record({ kind: fc.constant('valuePart' as const), part: bytes }),
+  fc.record({ kind: fc.constant('stored' as const), key: bytes, value: bytes }),
   fc.record({
     kind: fc.constant('session' as const),
     id: counter,
@@ -157,8 +146,8 @@ codecSuite(test, {
 });
 
 test('a chunk is closed between rows when it has 64 KiB, and none is empty', () => {
-  const part = new Uint8Array(30_000);
-  const rows = Array.from({ length: 10 }, () => ({ kind: 'valuePart', part }) as const);
+  const [key, value] = [new Uint8Array(1), new Uint8Array(29_995)];
+  const rows = Array.from({ length: 10 }, () => ({ kind: 'stored', key, value }) as const);
   const chunks = new StateChunks(rows.values());
   const lengths: number[] = [];
   for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
@@ -174,7 +163,7 @@ test('a row is made only when its chunk is asked for', () => {
   function* rows(): Generator<StateRow> {
     for (;;) {
       made += 1;
-      yield { kind: 'valuePart', part: new Uint8Array(1000) };
+      yield { kind: 'stored', key: new Uint8Array(1), value: new Uint8Array(1000) };
     }
   }
   const chunks = new StateChunks(rows());

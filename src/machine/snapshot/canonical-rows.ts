@@ -7,20 +7,14 @@
  */
 
 import type { PutReply, Reply } from '../commands/commands.js';
-import { localTables } from '../store/tables.js';
-import type { StateRow, StoredRow } from './state-rows.js';
+import type { StateRow } from './state-rows.js';
 
 /** Yields the canonical form of `rows`. Both can be iterated only once. */
 export function* canonicalRows(rows: Iterator<StateRow>): Generator<StateRow> {
   for (let step = rows.next(); step.done !== true; step = rows.next()) {
     const row = step.value;
-    if (row.kind === 'reply') yield { kind: 'reply', reply: withoutWords(row.reply) };
-    else if (row.kind !== 'stored' || !isLocal(row)) yield row;
+    yield row.kind === 'reply' ? { kind: 'reply', reply: withoutWords(row.reply) } : row;
   }
-}
-
-function isLocal({ key }: StoredRow): boolean {
-  return localTables.includes(String.fromCharCode(key[0] as number));
 }
 
 function withoutWords(reply: Reply): Reply {
