@@ -193,8 +193,9 @@ export interface ReplicaApi {
   readonly term: Term;
   /** The newest revision of the key-value store that this server has applied. */
   readonly revision: number;
-  /** ZooKeeper's tree as this server has applied it; null while it is in no cluster. After a
-   * snapshot is installed this is another object, and the former one never changes again. */
+  /** ZooKeeper's tree as this server has applied it; null while it is in no cluster, or its
+   * store is closed. After a snapshot is installed this is another object, and the former one
+   * cannot be read any more. */
   readonly znodes: ZnodeBook | null;
   /** Whether the state has reached this server's memory limit. */
   readonly isStateFull: boolean;

@@ -515,7 +515,7 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   get znodes(): ReplicaApi['znodes'] {
-    return this.#member?.machine.znodes ?? null;
+    return this.#member?.stopped === null ? this.#member.machine.znodes : null;
   }
 
   get isStateFull(): boolean {

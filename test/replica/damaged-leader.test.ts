@@ -8,6 +8,7 @@ import type { DiskFitness } from '../../src/membership/gossip/table.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { MemberId } from '../../src/raft/types.js';
 import type { Outcome } from '../../src/replica/api.js';
+import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
 import { DamagedLeader, type DamagedLeaderDeps } from '../../src/replica/health/scrub-report.js';
 import {
   MemberSnapshots,
@@ -16,6 +17,7 @@ import {
 import type { ScrubListener } from '../../src/storage/log/log-store.js';
 import { Bench } from '../machine/fixtures.js';
 import { configurationOf } from '../raft/lone-core.js';
+import { MemoryStore } from '../sim/memory-store.js';
 import { CollectedLog } from '../transport/transport-world.js';
 import { HandClock } from './hand-clock.js';
 
@@ -153,6 +155,8 @@ test('a member hands over because of what the scrubbing of its files finds', () 
     scrub: { status: null, start, stop: () => {} },
     place: { clusterId: 'c1' },
     machine: new Bench().machine,
+    rows: new GuardedStore(new MemoryStore()),
+    applier: { isBetweenEntries: true },
     snapshots: { newest: { index: 0 } },
   } as unknown as MemberSnapshotsDeps;
   const options = { tickMillis: 100, snapshotEntries: 100, transferBytesPerSecond: 1 };

@@ -60,7 +60,7 @@ test('a stream that does not exist has no records, and ends where streams begin'
   const outcome = new RecordStage().read({});
   assert.equal(outcome, {
     ok: true,
-    value: { records: [], nextSeq: 1, firstSeq: 1, complete: true },
+    value: { records: [], nextSeq: 1, firstSeq: 1, complete: true, streamId: 0 },
   });
   assert.equal(new RecordStage().seqs({ backwards: true }), []);
   assert.equal(new RecordStage().seqs({ from: { timeMillis: 1 } }), []);

@@ -45,7 +45,8 @@ export interface Since {
 /** The fields that show how recent an answer is. */
 interface Answer {
   readonly index?: Index;
-  readonly records?: readonly StreamRecord[];
+  /** A deletion gives only their number. */
+  readonly records?: readonly StreamRecord[] | number;
   readonly revision?: number;
   readonly modRevision?: number;
 }
@@ -76,7 +77,7 @@ export class ClientChecker {
     if (typeof answer !== 'object' || answer === null) return 0;
     const { index, records, revision, modRevision } = answer as Answer;
     if (index !== undefined) return index;
-    if (records !== undefined) return Math.max(0, ...records.map((record) => record.index));
+    if (typeof records === 'object') return Math.max(0, ...records.map((record) => record.index));
     return this.#model.indexOfRevision(revision ?? modRevision ?? 0);
   }
 

@@ -52,6 +52,9 @@ import {
   type ZooKeeperSettings,
 } from './zookeeper-ports.js';
 
+/** Why connections are closed when a snapshot replaces their tree. */
+export const outdatedReason = 'this server installs a snapshot';
+
 /** How long a connection may take to get its session, milliseconds. */
 const connectMillisMax = 10_000;
 
@@ -105,6 +108,8 @@ export interface ConnectionHost {
   readonly deps: ZooKeeperDeps;
   readonly gate: Gate;
   readonly book: ZnodeBook;
+  /** Whether a snapshot replaces `book`, whose rows cannot be read any more. */
+  readonly isOutdated: boolean;
   readonly watches: Watches;
   readonly lists: LongLists;
   readonly batches: WriteBatches;
@@ -229,6 +234,7 @@ export class Connection implements Reader, Renewed {
   /** Reads and answers what it can, and sends the result. */
   work(): void {
     if (this.#phase === 'closed') return;
+    if (this.host.isOutdated) return this.close(outdatedReason);
     const now = this.host.deps.clock.monotonicMillis();
     if (now >= this.aliveUntil) return this.close('its session may have expired');
     try {

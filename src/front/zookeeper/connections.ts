@@ -19,7 +19,13 @@ import type { ZnodeBook, ZnodeListener } from '../../machine/znodes/znodes.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Gate } from '../base/gate.js';
 import type { ServerSession } from '../base/server-session.js';
-import { Connection, type ConnectionHost, sliceMillis, type Traffic } from './connection.js';
+import {
+  Connection,
+  type ConnectionHost,
+  outdatedReason,
+  sliceMillis,
+  type Traffic,
+} from './connection.js';
 import { configText } from './members.js';
 import { LongLists } from './output.js';
 import { Renewals } from './renewals.js';
@@ -108,6 +114,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     book.listener = this;
     let hadUsers = gate.hasUsers;
     this.#stopChecks = replica.onAuthChanged(() => {
+      if (this.isOutdated) return this.stop(outdatedReason);
       for (const one of this.all.values()) {
         // No password was checked so far. Clients send theirs again on a new connection.
         if (gate.hasUsers && !hadUsers) one.close('it must log in');
@@ -120,6 +127,11 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   get heldBytes(): number {
     return this.#heldBytes;
+  }
+
+  get isOutdated(): boolean {
+    const { replica } = this.#around;
+    return replica.znodes !== this.book;
   }
 
   get isCutOff(): boolean {
@@ -219,7 +231,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     const { clock } = this.deps;
     const { replica } = this.#around;
     // Changes in a snapshot have no events. Clients find them when they set their watches again.
-    if (replica.znodes !== this.book) return this.stop('this server has installed a snapshot');
+    if (this.isOutdated) return this.stop(outdatedReason);
     const now = clock.monotonicMillis();
     const [hasLeader, { isCutOff }] = [replica.leaderless() === null, this];
     for (const connection of this.all.values()) {

@@ -12,7 +12,7 @@ import type { ReplicaApi } from '../../replica/api.js';
 import type { Front } from '../base/front.js';
 import { Pass } from '../base/gate.js';
 import { ServerSession } from '../base/server-session.js';
-import { type Connection, Traffic } from './connection.js';
+import { type Connection, outdatedReason, Traffic } from './connection.js';
 import { Connections, isCutOff, type Surroundings } from './connections.js';
 import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.js';
 import {
@@ -136,7 +136,7 @@ export class ZooKeeperFront implements Front {
     const gate = this.#deps.gate();
     if (book === null || gate === null || this.#around === null) return null;
     if (this.#connections?.book !== book) {
-      this.#connections?.stop('this server has installed a snapshot');
+      this.#connections?.stop(outdatedReason);
       this.#connections = new Connections(book, gate, this.#around);
     }
     return this.#connections;
