@@ -25,11 +25,9 @@ export class StateWeight {
   }
 }
 
-/** More than the weight of a stream or a user, of a lease or a record's key, and of a record in the
- * index of its key, bytes. */
+/** More than the weight of a stream or a user, and of a lease, bytes. */
 const largeBytes = 4096;
 const smallBytes = 512;
-const keyedRecordBytes = 16;
 
 /** About the most that a command can add to `Weight.heap`, bytes. */
 export function heapGrowthOf(
@@ -53,12 +51,8 @@ export function heapGrowthOf(
     case 'changeAuth':
       return largeBytes;
     case 'changeStream':
+    case 'append':
       return hasStream(command.stream) ? 0 : largeBytes;
-    case 'append': {
-      const { stream, records, key, delayMillis } = command;
-      const keyed = key === undefined ? 0 : smallBytes + records.length * keyedRecordBytes;
-      return (hasStream(stream) ? 0 : largeBytes) + keyed + (delayMillis ? smallBytes : 0);
-    }
     default:
       return 0;
   }

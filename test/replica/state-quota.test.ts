@@ -109,13 +109,22 @@ const expiring = (n: number) => ({ ...put, key: text(`${n}`), ttlMillis: 60_000 
 const bursts: Readonly<Record<string, (n: number) => Command>> = {
   leases: () => grant,
   streams: (n) => ({ ...append, stream: `s${n}` }),
-  'keys of records': (n) => ({ ...append, key: `${n}`.padEnd(255) }),
   'keys that expire': expiring,
   transactions: (n) => {
     const success = Array.from({ length: 10 }, (_, i) => expiring(n * 10 + i));
     return { op: 'txn', tag: null, compares: [], success, failure: [] };
   },
 };
+
+test('keys and delays of records take no memory, so they need no reservation', () => {
+  const { bench } = new Stage(null);
+  const weight = bench.machine.weigh();
+  for (let n = 0; n < 3000; n++) {
+    bench.apply({ ...append, key: `${n}`.padEnd(255), delayMillis: 60_000 });
+  }
+  assert.ok(weight.now.heap < 20_000, `${weight.now.heap} bytes`);
+  assert.ok(weight.now.total > 3000 * 255);
+});
 
 for (const [name, commandOf] of Object.entries(bursts)) {
   test(`a burst does not overshoot the limit of the heap, and can reach it: ${name}`, () => {

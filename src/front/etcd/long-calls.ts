@@ -6,9 +6,10 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Steps } from './etcd-context.js';
-import { etcdErrors } from './etcd-errors.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
 
 /** Most calls at one time. Each keeps a frozen state in memory. */
 const callsMax = 4;
@@ -44,6 +45,16 @@ export class LongCalls {
       steps.return();
     };
     const work = (): void => {
+      try {
+        slice();
+      } catch (error) {
+        // A snapshot has replaced the store that the call reads.
+        if (!(error instanceof QuorateError)) throw error;
+        call.fail(etcdError(error));
+        stop();
+      }
+    };
+    const slice = (): void => {
       const endMillis = clock.monotonicMillis() + sliceMillis;
       while (!call.isOver && call.queuedBytes < queuedBytesMax) {
         const { done, value } = steps.next();

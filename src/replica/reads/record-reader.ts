@@ -18,6 +18,7 @@ import type { LogStore } from '../../storage/log/log-store.js';
 import type { ReadRange, StreamRecord } from '../../wire/client/client-messages.js';
 import { recordsIn } from '../../wire/log/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
+import { StoreClosedError } from '../checkpoints/guarded-store.js';
 
 /** The most records in one answer. */
 const recordsMax = 10_000;
@@ -309,7 +310,12 @@ class TimeSearch {
         // The record was trimmed during the read: continue behind it.
         if (errorInfo.code !== 'TRIMMED') return this.#found({ ok: false, error: errorInfo });
       }
-      this.#search();
+      try {
+        this.#search();
+      } catch (thrown) {
+        if (!(thrown instanceof StoreClosedError)) throw thrown;
+        this.#found({ ok: false, error: { code: thrown.code, message: thrown.message } });
+      }
     });
   }
 

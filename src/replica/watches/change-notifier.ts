@@ -27,7 +27,7 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     this.streams = new StreamChanges({ clock, serving });
     this.#keys = new KeyWatches({
       clock,
-      book: () => this.#machine?.keyChanges ?? null,
+      book: () => (serving().ok ? (this.#machine?.keyChanges ?? null) : null),
       error: () => {
         const member = serving();
         return member.ok ? null : member.error;

@@ -28,7 +28,7 @@ const behindReportedMax = 1000;
 /** What `KeyWatches` depends on. */
 export interface KeyWatchesDeps {
   readonly clock: Clock;
-  /** The changes that this server has applied; null while it is in no cluster. */
+  /** The changes that this server has applied; null while it has no open store. */
   readonly book: () => KeyBook | null;
   /** Why no watch can begin here now; null when it can. */
   readonly error: () => ErrorInfo | null;
@@ -77,6 +77,7 @@ export class KeyWatches {
     this.#live = new WatcherGroup(1);
     this.#catchingUp = null;
     for (const watch of all) this.goOn(watch);
+    if (this.#queue.length > 0) this.#wake();
   }
 
   /** Sends a watch all changes from its position on. */
