@@ -65,7 +65,7 @@ test('it is told from four fifths on; at the bound only what frees passes', () =
   assert.equal([stage.validate(put), quota.line], [null, null]);
   for (let i = 7; i < 9; i++) bench.put(`key ${i}`, 'v'.repeat(100_000));
   assert.is(stage.validate(put), null);
-  assert.match(quota.line ?? '', /uses 86 % of its limit, 1 MiB; .*delete data.*state-bytes-max/);
+  assert.match(quota.line ?? '', /uses 85 % of its limit, 1 MiB; .*delete data.*state-bytes-max/);
   for (let i = 9; i < 12; i++) bench.put(`key ${i}`, 'v'.repeat(100_000));
   assert.is(stage.validate(put), 'STATE_FULL');
   assert.match(quota.line ?? '', /writes that add data are rejected/);

@@ -55,9 +55,9 @@ function install(): void {
     begin.call(this, isBootstrapped);
   };
   const { freeze } = Machine.prototype;
-  Machine.prototype.freeze = function (this: Machine): FrozenState {
+  Machine.prototype.freeze = function (this: Machine, scope): FrozenState {
     watcher?.frozen(this);
-    return freeze.call(this);
+    return freeze.call(this, scope);
   };
   const { takeCheckpoint } = Machine.prototype;
   Machine.prototype.takeCheckpoint = function (this: Machine) {
