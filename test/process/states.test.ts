@@ -5,21 +5,12 @@
 
 // time limit: 120 s
 
-import { createHash } from 'node:crypto';
-import * as fs from 'node:fs';
-import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import {
-  encodeFrame,
-  endBytes,
-  frameHeadBytes,
-  frameKind,
-  frameTailBytes,
-  preambleBytes,
-  readFrameHead,
-  snapshotFile,
-} from '../../src/storage/snapshots/snapshot-format.js';
+import { rowsIn } from '../../src/machine/store/rows.js';
+import { allTables } from '../../src/machine/store/tables.js';
+import { storeName } from '../../src/server/folder/snapshots.js';
+import { openStore } from '../../src/storage/store/lmdb-store.js';
 import { soak } from '../soak.js';
 import { assertLines } from './commands.js';
 import { type ServerProcess, Servers } from './servers.js';
@@ -29,38 +20,21 @@ const flags = ['--stabilisation', '300', '--state-check', '500', '--snapshot-ent
 const right = 'a value that nobody writes again';
 const wrong = 'a valve that nobody writes again';
 
-/** Changes a value in a snapshot so that every checksum fits, as a bit does that turned in memory
- * before the snapshot was written. */
-function alter(path: string): void {
-  const bytes = fs.readFileSync(path);
-  const preamble = bytes.subarray(0, preambleBytes);
-  const hash = createHash('sha256').update(preamble);
-  const parts: Uint8Array[] = [preamble];
-  let altered = 0;
-  let at = preambleBytes;
-  for (let number = 0; at < bytes.length; number++) {
-    const head = readFrameHead(bytes.subarray(at), snapshotFile);
-    assert.ok(head !== null);
-    const { kind, length } = head;
-    const payload = bytes.subarray(at + frameHeadBytes, at + frameHeadBytes + length);
-    const found = payload.indexOf(right);
-    if (found >= 0) altered += payload.write(wrong, found);
-    if (kind === frameKind.end) {
-      // The hash is the last of the payload, and covers all before it.
-      const hashAt = endBytes - 32;
-      hash.update(bytes.subarray(at, at + frameHeadBytes)).update(payload.subarray(0, hashAt));
-      payload.set(hash.copy().digest(), hashAt);
-    }
-    const frame = encodeFrame(kind, payload, number, crc32);
-    for (const part of frame) hash.update(part);
-    parts.push(...frame);
-    at += frameHeadBytes + length + frameTailBytes;
-  }
-  assert.is(altered, wrong.length);
-  fs.writeFileSync(path, Buffer.concat(parts));
+/** Changes a value in a store so that every checksum fits, as a bit does that turned in memory
+ * before the checkpoint was written. */
+async function alter(directory: string): Promise<void> {
+  const store = await openStore(directory);
+  const changes = [...rowsIn(store, allTables)]
+    .map(([key, value]) => [key, Buffer.from(value)] as const)
+    .filter(([, value]) => value.includes(right));
+  for (const [, value] of changes) value.write(wrong, value.indexOf(right));
+  const error = await new Promise((resolve) => store.write(changes, resolve));
+  await new Promise<void>((resolve) => store.close(resolve));
+  assert.is(error, null);
+  assert.ok(changes.length > 0, 'no row has the value');
 }
 
-/** Three servers, and a stopped one of them whose newest snapshot is wrong. */
+/** Three servers, and a stopped one of them whose store is wrong. */
 async function harmed(servers: Servers): Promise<ServerProcess> {
   await servers.untilVoters(3);
   const client = await servers.client();
@@ -70,9 +44,7 @@ async function harmed(servers: Servers): Promise<ServerProcess> {
   const leader = await servers.leader();
   const victim = servers.all.find((server) => server !== leader) as ServerProcess;
   await victim.stop();
-  const folder = `${victim.data}/snapshots`;
-  const names = fs.readdirSync(folder).filter((name) => name.endsWith('.snapshot'));
-  alter(`${folder}/${names.sort().at(-1)}`);
+  await alter(`${victim.data}/${storeName}`);
   return victim;
 }
 
