@@ -111,7 +111,8 @@ test('with its stream a watch has ended', async () => {
   await stage.clock.pass(10);
   for (let i = 0; i < 3; i++) await stage.put(`${i}`);
   await stage.clock.until(stage.writer.compact(4));
-  assert.is(keyChanges.history.length, 1, 'nothing is kept for a watch that is gone');
+  stage.cluster.machine.sweep();
+  assert.is(keyChanges.sweptRevision, 4, 'nothing is kept for a watch that is gone');
 });
 
 test.run();

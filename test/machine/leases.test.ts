@@ -11,25 +11,22 @@ import { Rng } from '../../src/base/rng.js';
 import type { ByteText } from '../../src/machine/commands/byte-text.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
+import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { Leases } from '../../src/machine/leases/leases.js';
 import type { LeaseRow } from '../../src/machine/snapshot/state-rows.js';
+import { Rows } from '../../src/machine/store/rows.js';
 import { LeaseModel } from '../sim/lease-model.js';
 import { outcome } from './fixtures.js';
 import { rowsHash } from './state-hash.js';
 import { timeCheckpoint } from './time-checkpoint.js';
 
-interface Version {
-  readonly key: ByteText;
-  readonly lease: LeaseId;
-}
-
-/** Leases, and a store that knows of each key nothing but its lease. */
+/** Leases, and a store for their keys. */
 class Stage {
+  readonly store: KeyValues = new KeyValues({
+    rows: new Rows(),
+    leases: { detached: (id) => this.leases.detached(id), detachedMany: () => {} },
+  });
   leases: Leases = this.#newLeases();
-  readonly leaseOf = new Map<ByteText, Version>();
-  /** What went, revision by revision. */
-  readonly gone: ByteText[][] = [];
-  revision = 1;
   index = 100;
   term = 3;
 
@@ -65,44 +62,38 @@ class Stage {
   }
 
   put(key: ByteText, lease: LeaseId): void {
-    const before = this.leaseOf.get(key);
-    if (before !== undefined) this.leases.detach(before.lease, before);
-    const version = { key, lease };
-    this.leases.attach(lease, version);
-    this.leaseOf.set(key, version);
+    this.store.put(key, new Uint8Array(0), lease);
+    this.store.commit();
   }
 
-  readonly prepareDeletion = (): Iterator<void> => [].values();
-  readonly deletePrepared = (): null => null;
-  readonly commit = (): number => this.revision;
-
-  deleteKeys(keys: Iterable<ByteText>): number {
-    const gone = [...keys].toSorted();
-    for (const key of gone) {
-      const version = this.leaseOf.get(key) as Version;
-      this.leases.detach(version.lease, version);
-      this.leaseOf.delete(key);
+  /** What went, revision by revision. */
+  get gone(): ByteText[][] {
+    const byRevision = new Map<number, ByteText[]>();
+    for (let at = 1; at < this.store.history.end; at++) {
+      const { key, version, modRevision } = this.store.reader.changeAt(at).now;
+      if (version > 0) continue;
+      byRevision
+        .set(modRevision, byRevision.get(modRevision) ?? [])
+        .get(modRevision)
+        ?.push(key);
     }
-    this.gone.push(gone);
-    this.revision += 1;
-    return gone.length;
+    return [...byRevision.values()];
   }
 
   hash(): string {
     return rowsHash(this.leases.freeze().rows);
   }
 
-  /** The leases, made again of their rows; the keys say themselves where they hang. */
+  /** The leases, made again of their rows. */
   restore(): void {
     const leases = this.#newLeases();
     for (const row of this.leases.freeze().rows) leases.restore(row as LeaseRow);
-    for (const version of this.leaseOf.values()) leases.attach(version.lease, version);
     this.leases = leases;
   }
 
   #newLeases(): Leases {
     return new Leases({
-      store: this,
+      store: this.store,
       streams: { addTimeCheckpoint: () => {} },
       groups: { heldCount: () => 0, release: () => {} },
       znodes: { release: () => {}, ephemeralLoadOf: () => 0 },
@@ -241,7 +232,7 @@ test('the keys of a lease go with it, all in one revision; those of others stay'
   stage.put('d', 8);
   stage.put('c', 8);
   const reply = stage.revoke(7);
-  assert.equal(reply, { kind: 'leaseRevoked', keys: 2, revision: 2, index: 103, term: 3 });
+  assert.equal(reply, { kind: 'leaseRevoked', keys: 2, revision: 7, index: 103, term: 3 });
   assert.equal(stage.gone, [['a', 'b']]);
   stage.read(0);
   stage.read(20_000);
@@ -312,7 +303,8 @@ test('random courses go as the model says, through snapshots too', () => {
     const model = new LeaseModel();
     let leaseMillis = 0;
     const modelKeys = (lease: LeaseId): number =>
-      [...stage.leaseOf.values()].filter((one) => one.lease === lease).length;
+      [...stage.store.reader.list({ from: '', end: null })].filter((one) => one?.lease === lease)
+        .length;
     for (let step = 0; step < 400; step++) {
       const any = (): LeaseId => ofEtcd[rng.below(20)] ?? 95 + rng.below(40);
       leaseMillis += rng.below(1500);

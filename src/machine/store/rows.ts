@@ -23,8 +23,9 @@ type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null
 /** Estimated bytes in V8 of a changed row, without its key and value. */
 const changeCost = 160;
 
-/** `rowsIn` reads this many rows at a time, or about this many bytes. */
-const pageRows = 256;
+/** `rowsIn` reads one row at first, because many readers want no more. Then it reads more at a time,
+ * up to this many rows, or about this many bytes. */
+const pageRowsMax = 256;
 const pageBytes = 256 * 1024;
 
 /** Changes that the store does not have yet. */
@@ -47,6 +48,7 @@ export class Rows implements RowReader {
   readonly #store: ReadableStore;
   #overlay = noChanges();
   #overlayBytes = 0;
+  #overlayHeapBytes = 0;
   /** The batches that are being written, the oldest first. */
   readonly #batches: Changes[] = [];
   #batchBytes = 0;
@@ -61,6 +63,11 @@ export class Rows implements RowReader {
   /** Estimated memory of the changes that `takeBatch` would return, bytes. */
   get overlayBytes(): number {
     return this.#overlayBytes;
+  }
+
+  /** The share of `overlayBytes` in the JavaScript heap: all but the values. */
+  get overlayHeapBytes(): number {
+    return this.#overlayHeapBytes;
   }
 
   /** Estimated memory of all changes that the store does not have yet, bytes. */
@@ -105,6 +112,7 @@ export class Rows implements RowReader {
     this.#batchBytes += bytes;
     this.#overlay = noChanges();
     this.#overlayBytes = 0;
+    this.#overlayHeapBytes = 0;
     this.#reader = layered(this.#store, [...this.#batches, this.#overlay]);
     const written = (): void => {
       assert(this.#batches.shift() === batch, 'batches are written in order, each once');
@@ -117,7 +125,9 @@ export class Rows implements RowReader {
   #change(key: string, value: Uint8Array | null): void {
     // A replaced value still counts: it may share its buffer with others that are needed.
     const isNew = this.#overlay.set(key, value);
-    this.#overlayBytes += (value?.length ?? 0) + (isNew ? changeCost + key.length : 0);
+    const heapBytes = isNew ? changeCost + key.length : 0;
+    this.#overlayHeapBytes += heapBytes;
+    this.#overlayBytes += heapBytes + (value?.length ?? 0);
   }
 }
 
@@ -127,6 +137,7 @@ export function* rowsIn(
   reader: RowReader,
   span: RowSpan,
 ): Generator<readonly [key: string, value: Uint8Array]> {
+  let pageRows = 1;
   for (let from: string | null = span.from; from !== null; ) {
     const page: (readonly [string, Uint8Array])[] = [];
     let bytes = 0;
@@ -138,6 +149,7 @@ export function* rowsIn(
       return from === null;
     });
     yield* page;
+    pageRows = Math.min(16 * pageRows, pageRowsMax);
   }
 }
 

@@ -1,0 +1,174 @@
+/**
+ * What the key-value store does with its rows: large deletions change few of them, what is compacted
+ * goes, the history has a bound, and a read of the distant past takes few steps.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Command } from '../../src/machine/commands/commands.js';
+import { FrozenKeys } from '../../src/machine/keys/frozen-keys.js';
+import { Bench, text } from './fixtures.js';
+import { put, remove, txn } from './key-ops.js';
+import { Store } from './key-store.js';
+import { stateHash } from './state-hash.js';
+import { timeCheckpoint } from './time-checkpoint.js';
+
+const mebibyte = 1024 * 1024;
+const everyKey = { from: '', end: null };
+
+function write({ keys }: Store, key: string, valueBytes: number, lease = 0): void {
+  keys.put(key, new Uint8Array(valueBytes).fill(keys.revision % 256), lease);
+  keys.commit();
+}
+
+/** Every second key has lease 1, and every tenth a long value. */
+function filled(count: number): Store {
+  const store = new Store();
+  for (let i = 0; i < count; i++) write(store, `key ${i}`, i % 10 === 0 ? 1000 : 10, i % 2);
+  store.flush();
+  return store;
+}
+
+const deletions: Readonly<Record<string, (store: Store) => number>> = {
+  'a range': ({ keys }) => keys.deleteSpan({ from: 'key 1', end: 'key 5' }),
+  'a lease': ({ keys }) => keys.deleteLeaseKeys(1).count,
+};
+
+for (const [name, deletion] of Object.entries(deletions)) {
+  test(`the deletion of ${name} changes few rows, and has a change for each key`, () => {
+    const store = filled(6000);
+    const revision = store.keys.revision + 1;
+    const count = deletion(store);
+    store.keys.commit();
+    store.keys.flush();
+    assert.ok(count >= 3000 && store.rows.overlayBytes < 30_000, `${store.rows.overlayBytes}`);
+    const gone = store.changes(revision).map(({ key }) => key);
+    assert.equal([gone.length, gone], [count, [...new Set(gone)].sort()]);
+    assert.ok(gone.every((key) => store.keys.get(key) === null));
+    assert.is(store.keys.measure(everyKey).count, 6000 - count);
+    for (const key of gone.slice(0, 600)) write(store, key, 1, 1);
+    const later = store.restored().changes(revision).slice(0, count);
+    assert.equal(
+      later.map(({ key }) => key),
+      gone,
+    );
+  });
+}
+
+test('the rows of compacted changes go, unless a reader holds them', () => {
+  const store = filled(3000);
+  const { keys } = store;
+  const release = keys.hold(keys.revision);
+  const position = keys.history.end;
+  for (let i = 0; i < 600; i++) write(store, `key ${i}`, 2000);
+  keys.deleteLeaseKeys(1);
+  keys.deleteSpan({ from: 'key 3', end: 'key 4' });
+  keys.deleteSpan(everyKey);
+  keys.commit();
+  write(store, 'last', 1);
+  keys.compact(keys.revision);
+  store.sweep();
+  const held = [...keys.reader.list(everyKey, position)].flatMap((version) => version ?? []);
+  assert.is(keys.reader.keyValuesOf(held, true).length, 3000);
+  release();
+  store.sweep();
+  store.flush();
+  assert.ok(store.disk.size <= 5, `${store.disk.size} rows are left`);
+});
+
+test('a change takes as much of the history as docs/client.md says', () => {
+  const store = new Store();
+  const taken = (change: () => void): number => {
+    const before = store.keys.historyBytes;
+    change();
+    return store.keys.historyBytes - before;
+  };
+  const bytes = [
+    taken(() => write(store, 'key', 256)),
+    taken(() => write(store, 'key', 1000)),
+    taken(() => store.keys.delete('key')),
+  ];
+  assert.equal(bytes, [67 + 256, 67 + 256, 67 + 1000]);
+  assert.is(store.keys.historyBytesMax, 512 * mebibyte);
+});
+
+test('history that takes too much is compacted, no more of it than must', () => {
+  const bench = new Bench();
+  bench.apply({ op: 'setPolicy', words: [{ name: 'history-mib', value: '1' }], expectedIndex: 0 });
+  const kept = Math.floor(mebibyte / (64 + 1 + 2000));
+  for (let i = 0; i < 2 * kept; i++) bench.put(`${i % 3}`, 'v'.repeat(2000));
+  const { compactedRevision, revision } = bench.machine.keyChanges;
+  assert.is(revision - compactedRevision, kept);
+});
+
+test('a read passes 40,000 later versions of a key in few steps', () => {
+  const store = new Store();
+  for (let i = 0; i < 40_000; i++) write(store, 'hot', 1);
+  const { history, reader } = store.keys;
+  const entryAt = history.entryAt.bind(history);
+  let steps = 0;
+  history.entryAt = (position) => {
+    steps += 1;
+    return entryAt(position);
+  };
+  for (const version of [1, 31, 32, 33, 34, 1025, 32_769, 39_999]) {
+    steps = 0;
+    assert.is(reader.get('hot', version + 1)?.version, version);
+    assert.ok(steps <= 100, `${steps} steps to version ${version}`);
+  }
+});
+
+test('keys come by age, also if they do not fit into memory', () => {
+  const store = filled(300);
+  const frozen = new FrozenKeys(store.keys);
+  const found = [...frozen.byAge(frozen.revision, 202, 2000)].flatMap((one) => one?.key ?? []);
+  assert.equal(
+    found,
+    Array.from({ length: 200 }, (_, i) => `key ${i}`),
+  );
+});
+
+/** Lease 7 has 3,000 keys `a…`. The 1,200 keys `b…` have a time to live. */
+function withLeases(): Bench {
+  const bench = new Bench();
+  bench.apply({ op: 'grantLease', tag: null, lease: 7, ttlMillis: 5000 });
+  for (let n = 0; n < 3000; n++) {
+    const puts = [put(`a${n}`, '', { lease: 7 }), put(`b${n}`, '', { ttlMillis: 1e9 })];
+    bench.apply({ ...txn([], puts.slice(0, n < 1200 ? 2 : 1)), tag: null });
+  }
+  bench.apply(timeCheckpoint(1));
+  return bench;
+}
+
+test('the end of a large lease is the same with preparation, without, and with a stale one', () => {
+  const end: Command = timeCheckpoint(6000);
+  const outcomes = ['none', 'fresh', 'stale'].map((preparation) => {
+    const bench = withLeases();
+    const late: Command = { ...put('c', '', { lease: 7 }), tag: null };
+    if (preparation !== 'stale') bench.apply(late);
+    const steps = bench.machine.prepare(end) as Iterator<void>;
+    while (preparation !== 'none' && steps.next().done !== true);
+    if (preparation === 'stale') bench.apply(late);
+    return [bench.apply(end), bench.machine.keyCount, stateHash(bench.machine)];
+  });
+  assert.is(outcomes[0]?.[1], 1200);
+  assert.equal(outcomes.slice(1), [outcomes[0], outcomes[0]]);
+});
+
+test('nothing is prepared for a command that will be refused', () => {
+  const { machine } = withLeases();
+  const tag = { session: 99, sequence: 1, acknowledgedBelow: 1 };
+  assert.is(machine.prepare({ op: 'revokeLease', tag, lease: 7 }), null);
+  assert.is.not(machine.prepare({ op: 'revokeLease', tag: null, lease: 7 }), null);
+});
+
+test('the leases of keys with a time to live end after a large deletion of these keys', () => {
+  const bench = withLeases();
+  const { leases } = bench.machine;
+  bench.apply({ ...remove('b..c'), tag: null });
+  bench.apply({ ...put('b', '', { ttlMillis: 1e9 }), tag: null, value: text('new') });
+  while (leases.untilNextEnd(leases.time) < 0) bench.apply(timeCheckpoint(2));
+  assert.equal([leases.size, bench.machine.keyCount], [2, 3001]);
+});
+
+test.run();
