@@ -14,10 +14,12 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { lockFolder } from '../../src/storage/folder/folder-lock.js';
 import { namespaces, root, testWith } from '../requirements.js';
+import { soakWith } from '../soak.js';
 import { quorate } from './commands.js';
 import { recordsAt, type ServerProcess, Servers, statusAt, within } from './servers.js';
 
 const test = testWith(root, namespaces('--mount'));
+const soak = soakWith(root, namespaces('--mount'));
 
 const mebibyte = 1024 * 1024;
 /** Commands of the system, for root. */
@@ -143,6 +145,39 @@ test('a server starts again on a disk that is full to the last block', async () 
   }
 });
 
+soak('a server whose disk is full of keys starts again, and deleting them frees it', async () => {
+  const servers = new Servers(['--state-bytes-max', '0']);
+  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '64m');
+  try {
+    const server = await servers.place('small');
+    await servers.start(server);
+    const client = await servers.client({ timeoutMillis: 3000 });
+    const acknowledged: number[] = [];
+    await client.put('last', '');
+    const error = await fill(client, acknowledged, (number) => {
+      return client.put(`key/${number}`, record(number));
+    });
+    assert.match(error.message, /disk is full/);
+    await server.kill();
+    await servers.start(server);
+    const again = await servers.client();
+    for (const number of acknowledged) {
+      const found = await again.get(`key/${number}`);
+      assert.ok(Buffer.from(record(number)).equals(found?.value ?? Buffer.of()), `key ${number}`);
+    }
+    await again.delete({ prefix: 'key/' });
+    // A compaction keeps the rows of its own revision, so it takes a later one.
+    const from = server.lines.length;
+    await again.compact((await again.delete('last')).revision);
+    await server.says('the store has given space back', { from, millis: 60_000 });
+    await again.put('space', 'again');
+  } finally {
+    for (const server of servers.all) await server.kill();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
+
 test('a leader whose disk fills hands over, and catches up when it has space', async () => {
   const servers = new Servers(['--stabilisation', '300']);
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '70m');
@@ -227,10 +262,14 @@ function record(number: number): string {
   return String(number).padStart(8, '0') + 'x'.repeat(mebibyte - 8);
 }
 
-/** Appends until it is refused; notes what was acknowledged. @returns the error. */
-async function fill(client: Client, acknowledged: number[]): Promise<QuorateError> {
+/** Writes until it is refused; notes what was acknowledged. @returns the error. */
+async function fill(
+  client: Client,
+  acknowledged: number[],
+  write = (number: number): Promise<unknown> => client.append(record(number)),
+): Promise<QuorateError> {
   for (let number = acknowledged.length; number < 400; number++) {
-    const failure = await client.append(record(number)).then(
+    const failure = await write(number).then(
       () => null,
       (error: QuorateError) => error,
     );
