@@ -231,10 +231,10 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     why: 'a permission for keys allows the streams of the same names',
   },
   {
-    name: 'auth-lease-index-stale',
+    name: 'auth-lease-checked-in-one-span',
     file: 'src/machine/leases/leases.ts',
-    from: 'this.#sortedKeys.get(id)?.set(key.key, key);',
-    to: '',
+    from: 'key = this.#firstKey(id, end);',
+    to: 'key = null;',
     killer: inMachine('a large lease'),
     why: 'a user revokes a large lease, to which another has attached a key',
   },

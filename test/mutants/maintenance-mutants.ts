@@ -10,13 +10,13 @@ const reference = { file: 'etcd/reference.test.ts', test: 'random calls have the
 /** These rules, each broken. */
 export const maintenanceMutants: readonly Mutant[] = [
   {
-    name: 'sub-revision-not-in-snapshots',
+    name: 'sub-revision-not-stored',
     traps: [],
-    file: 'src/machine/keys/key-rows.ts',
-    from: 'subRevision: version.subRevision,',
-    to: 'subRevision: 0,',
+    file: 'src/machine/keys/key-version.ts',
+    from: 'writer.varint(version.subRevision);',
+    to: 'writer.varint(0);',
     killer: reference,
-    why: 'members report different hashes, and their snapshots for etcd lose keys',
+    why: 'hashes differ from those of etcd, and snapshots for etcd lose keys',
   },
   {
     name: 'snapshot-values-overwritten',
@@ -75,9 +75,9 @@ export const maintenanceMutants: readonly Mutant[] = [
   {
     name: 'long-range-sees-later-changes',
     traps: [],
-    file: 'src/machine/keys/key-version.ts',
-    from: 'at.subRevision < changes',
-    to: 'changes > 0',
+    file: 'src/machine/keys/key-scan.ts',
+    from: 'history.positionOf(revision + 1) + (local?.changes ?? 0)',
+    to: 'history.positionOf(revision + (local?.changes ? 2 : 1))',
     killer: { file: 'etcd/etcd-front.test.ts', test: 'a long range in a transaction' },
     why: 'a range shows what its transaction did after it',
   },
@@ -94,10 +94,10 @@ export const maintenanceMutants: readonly Mutant[] = [
     name: 'deleted-names-cost-nothing',
     traps: [],
     file: 'src/machine/keys/key-history.ts',
-    from: '    if (!now.isLive) this.#cost += now.key.length;\n',
-    to: '',
-    killer: { file: 'machine/key-memory.test.ts', test: 'history' },
-    why: 'long keys that are put and deleted fill the memory',
+    from: 'changeCost + key.length + ',
+    to: 'changeCost + (entry.now.version > 0 ? key.length : 0) + ',
+    killer: { file: 'machine/key-space.test.ts', test: 'a change takes as much of the history' },
+    why: 'long keys that are put and deleted fill the disk',
   },
   {
     name: 'fragment-loses-previous-value',

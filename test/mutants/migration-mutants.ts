@@ -45,10 +45,10 @@ export const migrationMutants: readonly Mutant[] = [
     name: 'history-begins-with-two-changes-of-a-key',
     traps: [],
     file: 'src/machine/keys/key-values.ts',
-    from: ' && !isSecond',
-    to: '',
+    from: 'old?.modRevision === modRevision ? modRevision + 1 : modRevision',
+    to: 'modRevision',
     killer: { file: 'machine/importing.test.ts', test: 'two changes of a key in one revision' },
-    why: 'after a compaction at that revision, no server can load its snapshot',
+    why: 'a watch begins with changes that do not follow from each other',
   },
   {
     name: 'migrated-watch-from-a-lost-revision',

@@ -50,7 +50,7 @@ export const queueMutants: readonly Mutant[] = [
     name: 'job-kept-by-an-ended-lease',
     traps: [],
     file: 'src/machine/leases/leases.ts',
-    from: 'this.#parts.groups.release(id);',
+    from: '    groups.release(id);\n',
     to: '',
     killer: { file: machineTest, test: 'the end of a lease releases its records' },
     why: 'the records of a dead consumer are never delivered again',

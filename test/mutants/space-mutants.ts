@@ -73,10 +73,10 @@ export const spaceMutants: readonly Mutant[] = [
   {
     name: 'overwritten-value-weighs-on',
     traps: [],
-    file: 'src/machine/keys/key-values.ts',
-    from: 'if (old?.isLive !== true) return;',
-    to: 'if (now.isLive || old?.isLive !== true) return;',
-    killer: { file: 'machine/state-weight.test.ts', test: 'a restored store weighs as much' },
+    file: 'src/machine/keys/key-index.ts',
+    from: '(before === null ? 0 : bytesOf(before))',
+    to: '(before === null || exists ? 0 : bytesOf(before))',
+    killer: { file: 'machine/state-weight.test.ts', test: 'keys weigh as long as they stand' },
     why: 'a store of a fixed size comes to its bound by itself',
   },
   {

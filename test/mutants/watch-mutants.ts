@@ -66,9 +66,9 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: 'swept-under-the-watches',
     traps: [54],
-    file: 'src/machine/keys/key-values.ts',
-    from: 'Math.min(this.#compactedRevision, this.#keptFrom)',
-    to: 'this.#compactedRevision',
+    file: 'src/replica/watches/key-watches.ts',
+    from: '?.hold(this.#live.next)',
+    to: '?.hold(Number.POSITIVE_INFINITY)',
     killer: { file: serverTest, test: 'trap 54: a compaction takes nothing from' },
     why: 'changes that were compacted at once never reach those who are up to date (etcd #19179)',
   },
