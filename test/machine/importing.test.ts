@@ -57,9 +57,12 @@ for (const [what, revision, ...changes] of histories) {
 }
 
 test('the newest history stays, as much as fits', () => {
-  const changes = Array.from({ length: 70 }, (_, i): Change => [i + 2, 'a', 2, i + 1]);
-  const machine = imported(changes, { value: new Uint8Array(2 ** 20) });
-  assert.is(machine.keyChanges.compactedRevision, 71 - 63);
+  const importing = new MachineImporting();
+  const pair = { key: text('a'), value: new Uint8Array(2 ** 20), createRevision: 2, lease: 0 };
+  for (let version = 1; version <= 520; version++) {
+    importing.change({ ...pair, modRevision: version + 1, version, subRevision: 0 });
+  }
+  assert.is(importing.finish(521, 0, 0, 0).keyChanges.compactedRevision, 521 - 511);
 });
 
 test('a key whose lease is missing does not expire', () => {

@@ -11,7 +11,7 @@ import { compare, put, range, remove, txn } from './key-ops.js';
 const times = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
 const all = compare('k..l', 'mod', '>', 0);
 
-/** A store with 10,000 keys, all from revision 2. */
+/** A store with 10,000 keys, all from revision 2. With their bytes, they count as 10,023. */
 function store(): Bench {
   const bench = new Bench();
   const puts = Array.from({ length: 10_000 }, (_, n) => put(`k${n}`, ''));
@@ -21,12 +21,14 @@ function store(): Bench {
 
 const refused = 'TOO_MANY_OPS';
 const cases: readonly (readonly [string, TxnOp, string])[] = [
-  ['comparisons up to the limit', txn(times(100, all), []), 'txn'],
-  ['one more', txn(times(101, all), [put('a', '')]), refused],
-  ['nested ones', txn([], times(101, txn([all], []))), refused],
-  ['sorted ranges', txn([], times(101, range('k..l', { sortBy: 'mod', limit: 1 }))), refused],
-  ['filtered ranges', txn([], [], times(101, range('k..l', { minModRevision: 9 }))), refused],
-  ['ranges that end at their limit', txn([], times(1000, range('k..l', { limit: 1 }))), 'txn'],
+  ['comparisons up to the limit', txn(times(9, all), []), 'txn'],
+  ['one more', txn(times(10, all), [put('a', '')]), refused],
+  ['nested ones', txn([], times(11, txn([all], []))), refused],
+  ['sorted ranges', txn([], times(11, range('k..l', { sortBy: 'mod', limit: 1 }))), refused],
+  ['filtered ranges', txn([], [], times(11, range('k..l', { minModRevision: 9 }))), refused],
+  ['ranges that end at their limit', txn([], times(195, range('k..l', { limit: 1 }))), 'txn'],
+  ['too many to count', txn([], times(196, range('k..l', { limit: 1 }))), refused],
+  ['too many deletions', txn([], times(196, remove('k..l'))), refused],
 ];
 
 for (const [name, op, expected] of cases) {
@@ -40,7 +42,7 @@ for (const [name, op, expected] of cases) {
 test('a range in the past counts the keys that were deleted since', () => {
   const bench = store();
   bench.apply({ ...remove('k..l'), tag: null });
-  const old = txn([], times(101, range('k..l', { revision: 2, limit: 1 })));
+  const old = txn([], times(11, range('k..l', { revision: 2, limit: 1 })));
   assert.is(outcome(bench.apply({ ...old, tag: null })), refused);
 });
 
@@ -49,12 +51,12 @@ test('a read of one key in the past counts its later versions', () => {
   for (let n = 0; n < 1000; n++) bench.apply({ ...put('k1', ''), tag: null });
   const reads = (count: number, key: string): string =>
     outcome(bench.apply({ ...txn([], times(count, range(key, { revision: 2 }))), tag: null }));
-  assert.equal([reads(1000, 'k1'), reads(1001, 'k1'), reads(1001, 'k2')], ['txn', refused, 'txn']);
+  assert.equal([reads(200, 'k1'), reads(201, 'k1'), reads(1001, 'k2')], ['txn', refused, 'txn']);
 });
 
 test('a range counts the keys that its transaction has written', () => {
   const puts = Array.from({ length: 1000 }, (_, n) => put(`n${n}`, ''));
-  const ranges = txn([], times(1001, range('n..o', { sortBy: 'mod', limit: 1 })));
+  const ranges = txn([], times(101, range('n..o', { sortBy: 'mod', limit: 1 })));
   const op = txn([], [txn([], puts), ranges]);
   assert.is(outcome(new Bench().apply({ ...op, tag: null })), refused);
 });

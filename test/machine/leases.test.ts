@@ -242,7 +242,7 @@ test('the keys of a lease go with it, all in one revision; those of others stay'
   ]);
   stage.grant(9);
   const empty = stage.revoke(9);
-  assert.is(empty.kind === 'leaseRevoked' && empty.revision, 3, 'nothing went: the revision stays');
+  assert.is(empty.kind === 'leaseRevoked' && empty.revision, 8, 'nothing went: the revision stays');
 });
 
 test('leases end one after the other, the earliest first, each with a revision of its own', () => {

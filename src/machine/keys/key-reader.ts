@@ -75,6 +75,11 @@ export class KeyReader {
     }
   }
 
+  /** Whether a key was written at a position or later. A large deletion is no write. */
+  isWrittenSince(key: ByteText, position: number): boolean {
+    return (this.#index.find(key)?.version.position ?? 0) >= position;
+  }
+
   /** The change at a position. */
   changeAt(position: number): KeyChange {
     const entry = this.#history.entryAt(position);

@@ -20,7 +20,7 @@ const bytesPerKey = 2048;
 
 /** A read of the past takes some steps through the history for a key that has changed since. Each
  * counts as so many keys. */
-const stepWork = 16;
+const stepWork = 5;
 const stepsMax = 100;
 
 /** Returns why a transaction is too much work, or null. Both of its branches count. */
@@ -57,7 +57,11 @@ function compareWork(keys: KeyValues, compare: Compare): number {
 
 function rangeWork(keys: KeyValues, op: RangeOp, writes: number): number {
   const changes = changesSince(keys, op);
-  if (op.end === null) return Math.min(changes, stepsMax) * stepWork;
+  if (op.end === null) {
+    const position = keys.history.end - changes;
+    const isOld = changes > 0 && keys.reader.isWrittenSince(byteText(op.key), position);
+    return isOld ? Math.min(changes, stepsMax) * stepWork : 0;
+  }
   if (scansAll(op)) return scanWork(keys, op) + changes + writes;
   return Math.min(keysIn(keys, op) + writes, keysAtEnds);
 }
