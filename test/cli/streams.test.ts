@@ -200,6 +200,15 @@ test('seal, open-view, trim and retention say what came of it, as JSON all of it
   assert.equal([name, firstSeq], ['log', 3]);
 });
 
+test('delete says what it has deleted, and fails for a stream that does not exist', async () => {
+  const stage = await withRecords(3);
+  const remove = (json = false) => stage.run((c) => commands.deleteStream(c, 'log'), json);
+  assert.match((await remove())[0] ?? '', /^deleted .*log.*records: 3, groups: 0/);
+  assert.match((await remove())[0] ?? '', /^error: .*"log"/);
+  await stage.client.append('again');
+  assert.equal(JSON.parse((await remove(true))[0] ?? ''), { name: 'log', records: 1, groups: 0 });
+});
+
 test('times that have passed, and ages', () => {
   assert.is(readSince('2026-11-20T06:00Z'), Date.UTC(2026, 10, 20, 6));
   assert.is(readSince('2026-11-20T06:00:01.5+01:00'), Date.UTC(2026, 10, 20, 5, 0, 1, 500));

@@ -58,6 +58,17 @@ testWithBrowser('stored markup stays text, and changes arrive by one stream', as
   assert.equal(attempts, ['rejected', 'rejected']);
 });
 
+testWithBrowser('a stream is deleted after a question', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const { client } = stage;
+  await client.append('tea', { stream: 'orders' });
+  const page = await openPage(browser, `http://${stage.address}/#/streams?stream=orders`, []);
+  await page.getByRole('button', { name: 'Delete stream' }).click();
+  await page.getByRole('dialog').locator('[type=submit]').click();
+  await page.getByText('There are no such streams').waitFor();
+  assert.is(await client.deleteStream('orders').catch(({ code }) => code), 'NOT_FOUND');
+});
+
 soak('another page can neither read, write, frame nor rebind the console', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
   const own = `http://${stage.address}`;
