@@ -4,38 +4,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keyRows } from '../../src/machine/keys/key-rows.js';
-import { MachineParts } from '../../src/machine/machine.js';
 import { Bench, text } from './fixtures.js';
 
-test('keys weigh as long as they stand, and values not in the heap', () => {
+test('keys weigh as long as they stand, and not in the heap', () => {
   const bench = new Bench();
   const weight = bench.machine.weigh();
   assert.equal(weight.now, { total: 0, heap: 0 });
   for (let i = 0; i < 100; i++) bench.put(`key ${i}`, 'v'.repeat(10_000));
   const { total, heap } = weight.now;
   assert.ok(total > 1_000_000 && total < 1_100_000, `${total}`);
-  assert.ok(heap > 10_000 && heap < 50_000, `${heap}`);
+  assert.ok(heap < 1000, `${heap}`);
   bench.put('key 1', 'short');
   const all = { key: text('key'), end: text('kez') };
   bench.apply({ op: 'deleteRange', tag: null, ...all, prevKv: false });
   const { revision } = bench.machine;
   bench.apply({ op: 'compactKeys', tag: null, revision });
   assert.ok(weight.now.total < 100, `${weight.now.total} of nothing`);
-});
-
-test('a restored store weighs as much as the one that was frozen', () => {
-  const keys = new MachineParts().store;
-  keys.put('a', new Uint8Array(100), 0);
-  keys.commit();
-  keys.put('a', new Uint8Array(70), 0);
-  keys.put('bc', new Uint8Array(5), 0);
-  keys.commit();
-  assert.equal(keys.liveBytes, { keys: 3, values: 75 });
-  const again = new MachineParts().store;
-  for (const row of keyRows(keys.freeze())) again.restore(row);
-  again.restored();
-  assert.equal(again.liveBytes, keys.liveBytes);
 });
 
 test('streams are weighed at once, and their indexes not in the heap', () => {

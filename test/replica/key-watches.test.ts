@@ -74,11 +74,11 @@ test('trap 54: a compaction takes nothing from who is up to date', () => {
   stage.clock.settle();
   assert.equal([late.error?.code, late.error?.expected], ['COMPACTED', 601]);
   assert.equal(words(first), ['601 put a=599']);
-  const { history } = stage.machine.keyChanges;
+  assert.is(stage.machine.keyChanges.sweptRevision, 2);
   stage.put('c');
   stage.clock.settle();
   stage.put('c');
-  assert.ok(stage.machine.keyChanges.history.length < history.length, 'and then it is swept out');
+  assert.is(stage.machine.keyChanges.sweptRevision, 601, 'and then it is swept out');
 });
 
 test('trap 54: a watch of the future hears nothing before, and takes nobody along', () => {

@@ -6,7 +6,7 @@
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import type { KeyValue, WriteOp } from '../../src/machine/commands/key-commands.js';
-import { keyValueOf } from '../../src/machine/keys/key-version.js';
+import { liveOf } from '../../src/machine/keys/key-index.js';
 import type { Machine } from '../../src/machine/machine.js';
 import type { ClientWatches, WatchListener } from '../../src/replica/api.js';
 import { KeyWatches } from '../../src/replica/watches/key-watches.js';
@@ -156,6 +156,7 @@ export class WatchStage {
       const before = this.bench.machine.revision;
       this.bench.apply({ ...op, tag: null });
       this.#note(before);
+      while (this.bench.machine.sweep());
     }
     this.watches.applied();
   }
@@ -183,15 +184,16 @@ export class WatchStage {
   }
 
   #note(before: number): void {
-    const { history } = this.bench.machine.keyChanges;
-    for (let at = history.placeOf(before + 1); at < history.length; at++) {
-      const { now, before: old } = history.at(at);
+    const { history, reader } = this.bench.machine.keyChanges;
+    for (let at = history.positionOf(before + 1); at < history.end; at++) {
+      const { now, previous } = reader.changeAt(at);
+      const old = liveOf(previous);
       this.changes.push({
         revision: now.modRevision,
-        type: now.isLive ? 'put' : 'delete',
+        type: now.version > 0 ? 'put' : 'delete',
         key: now.key,
-        value: latin(keyValueOf(now).value),
-        before: old?.isLive === true ? latin(keyValueOf(old).value) : null,
+        value: latin(reader.valueOf(now)),
+        before: old && latin(reader.valueOf(old)),
       });
     }
   }

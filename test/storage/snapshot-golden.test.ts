@@ -13,8 +13,6 @@ import { MemoryDisk } from './memory-disk.js';
 import { headerAt, SnapshotFixture } from './snapshot-fixture.js';
 import { goldenSnapshot } from './snapshot-golden.js';
 
-const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
-
 const rows: readonly StateRow[] = [
   { kind: 'policy', index: 4, words: [{ name: 'voters', value: '5' }] },
   { kind: 'tombstone', id: 2, peerId: 'p2', name: 'n2', removedAtIndex: 7, mayRejoin: true },
@@ -29,22 +27,10 @@ const rows: readonly StateRow[] = [
     learners: [4],
     learnersNext: [2],
   },
-  { kind: 'leaseTime', uptimeMillis: 80_000, leaseMillis: 70_000, lastGiven: 15 },
+  { kind: 'leaseTime', uptimeMillis: 80_000, leaseMillis: 70_000, lastGiven: 15, unchecked: 7 },
   { kind: 'lease', id: 7, ttlMillis: 10_000, endMillis: 75_000, isExtended: true },
   { kind: 'lease', id: 15, ttlMillis: 9000, endMillis: null, isExtended: false },
   { kind: 'keys', revision: 9, compactedRevision: 8, live: 1, changes: 1 },
-  {
-    kind: 'keyVersion',
-    key: bytesOf('key'),
-    createRevision: 5,
-    modRevision: 9,
-    version: 2,
-    lease: 3,
-    subRevision: 1,
-    valueBytes: 8,
-    part: bytesOf('valu'),
-  },
-  { kind: 'valuePart', part: bytesOf('able') },
   { kind: 'session', id: 11, nextSequence: 6, firstKept: 5 },
   {
     kind: 'reply',

@@ -53,7 +53,6 @@ interface IdempotencyParts {
   readonly rows: Rows;
   readonly keys: {
     write(meta: ApplyMeta, op: WriteOp): Reply;
-    prepare(op: WriteOp, isAdmitted: () => boolean): Iterator<void> | null;
   };
 }
 
@@ -100,10 +99,6 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
   /** Whether `apply` would execute the write. */
   isNew(command: WriteOnce, user?: string): boolean {
     return isInRange(command) && this.#replyOf(command, user) === null;
-  }
-
-  prepare({ write }: WriteOnce, isAdmitted: () => boolean): Iterator<void> | null {
-    return this.#parts.keys.prepare(write, isAdmitted);
   }
 
   /** The bytes of a user's keys and their replies. */
