@@ -10,6 +10,7 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { UserLimits } from '../../src/front/base/user-limits.js';
 import type { Limits } from '../../src/machine/commands/auth-commands.js';
+import { aclOf } from '../../src/machine/znodes/znode.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
@@ -119,7 +120,10 @@ test('too many requests are refused, repeated or delayed', async () => {
 });
 
 test('the stored bytes of a user limit every protocol', async () => {
-  await limit({ storedBytes: 10 });
+  const aclBytes = aclOf([{ permissions: 31, scheme: 'world', id: 'anyone' }]).bytes.length;
+  // Each has its name, its value, and a fixed cost. The znode also has an ACL.
+  const [keyBytes, znodeBytes] = [1 + 7 + 64, 2 + 7 + 100 + aclBytes];
+  await limit({ storedBytes: keyBytes + 1 });
   await native.put('a', value);
   assert.is((await zk.call({ op: 'create', path: '/a', data: value })).error, 0);
   const tries = async () => [
@@ -129,7 +133,7 @@ test('the stored bytes of a user limit every protocol', async () => {
     (await zk.call({ op: 'create', path: '/a/b' })).error,
   ];
   assert.equal(await tries(), ['STATE_FULL', 'mvcc: database space exceeded', 429, -125]);
-  assert.is((await operator.auth(patiently)).users[0]?.storedBytes, 17);
+  assert.is((await operator.auth(patiently)).users[0]?.storedBytes, keyBytes + znodeBytes);
   assert.is((await zk.call({ op: 'delete', path: '/a' })).error, 0);
   assert.equal(await tries(), ['ok', 'ok', 200, -101]);
 });

@@ -206,7 +206,7 @@ test('delete says what it has deleted, and fails for a stream that does not exis
   assert.match((await remove())[0] ?? '', /^deleted .*log.*records: 3, groups: 0/);
   assert.match((await remove())[0] ?? '', /^error: .*"log"/);
   await stage.client.append('again');
-  assert.equal(JSON.parse((await remove(true))[0] ?? ''), { name: 'log', records: 1, groups: 0 });
+  assert.equal(await remove(true), ['{"deleted":"log","records":1,"groups":0}']);
 });
 
 test('times that have passed, and ages', () => {

@@ -13,7 +13,7 @@ import { type ListState, StateRowError } from '../snapshot/state-rows.js';
 import { decoded, encoded, keyOf, type Section, type StreamTable, spanOf } from './stream-table.js';
 
 /** Few, because every checkpoint encodes the tails of all streams. */
-export const chunkItems = 32;
+const chunkItems = 32;
 
 /** Estimated bytes of a number in a chunk, with its share of the row's key. */
 const storedNumberBytes = 2;
