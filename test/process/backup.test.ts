@@ -3,7 +3,7 @@
  * were lost, and joined by others.
  */
 
-// time limit: 90 s
+// time limit: 150 s
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
@@ -62,6 +62,36 @@ test('saved from a follower, restored, and joined by another server', async () =
     const now = await statusAt(first.address);
     assert.is.not(now.clusterId, old.clusterId);
     assert.equal(now.members.map(({ name }) => name).sort(), [first.name, second.name]);
+  } finally {
+    await servers.stopAll();
+  }
+});
+
+test('a backup that is too large for memory goes through a temporary store', async () => {
+  const servers = await Servers.cluster(1);
+  try {
+    const server = await servers.leader();
+    const client = await servers.client();
+    const values = Array.from({ length: 20 }, (_, number) => Buffer.alloc(1_000_000, number));
+    for (const [number, value] of values.entries()) await client.put(`key ${number}`, value);
+    await client.append('record');
+    const file = path.join(servers.folder, 'large.backup');
+    const saved = await quorate(['snapshot', 'save', file, '-t', server.address]);
+    assert.is(saved.code, 0, saved.err);
+    assert.match(saved.out, /20 keys, 1 stream/);
+    await server.stop();
+    fs.rmSync(server.data, { recursive: true });
+    const restored = await quorate(['snapshot', 'restore', file, '--data', server.data]);
+    assert.is(restored.code, 0, restored.err);
+    assert.equal(fs.readdirSync(servers.folder).sort(), ['large.backup', server.name]);
+
+    await servers.start(server);
+    assert.equal(await recordsAt(server.address), ['record']);
+    const reader = await servers.client();
+    for (const [number, value] of values.entries()) {
+      const found = await reader.get(`key ${number}`);
+      assert.ok(found !== null && value.equals(found.value), `key ${number}`);
+    }
   } finally {
     await servers.stopAll();
   }
