@@ -119,7 +119,7 @@ test('trap 45: configuration, tombstones and history are in a snapshot', () => {
   assert.equal([...twin.memberNames()], [...bench.machine.memberNames()]);
 });
 
-test('a long value is written in parts, and a chunk stays small', () => {
+test('a long value is written once, and a chunk has at most one', () => {
   const bench = new Bench();
   const value = new Uint8Array(3_000_000).map((_, i) => i % 251);
   for (const key of ['a', 'b']) {
@@ -129,11 +129,11 @@ test('a long value is written in parts, and a chunk stays small', () => {
   const restoring = new MachineRestoring({ ...bench.machine.freeze(), timeMillis: 1000 });
   let count = 0;
   for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
-    assert.ok(chunk.length <= 2 * 64 * 1024, `${chunk.length} bytes`);
+    assert.ok(chunk.length <= value.length + 64 * 1024, `${chunk.length} bytes`);
     decodeRows(chunk, (row) => restoring.take(row));
     count += 1;
   }
-  assert.ok(count > 80);
+  assert.is(count, 2);
   assert.is(stateHash(restoring.finish()), stateHash(bench.machine));
 });
 

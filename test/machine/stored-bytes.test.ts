@@ -41,7 +41,9 @@ function restored(machine: Machine): Machine {
 test('all that a user may write counts, and at the limit the user can only delete', () => {
   // A stream with four records has this fixed cost besides its name and its data.
   const streamCost = 1688;
-  const bench = withUsers(['root', 'ann'], streamCost + 20);
+  const keyCost = 64;
+  const limit = streamCost + 2 * keyCost + 20;
+  const bench = withUsers(['root', 'ann'], limit);
   const grant = (access: 'read' | 'write', from: string, to: string, more = {}) => {
     const permission = { access, key: text(from), end: text(to), ...more };
     bench.apply(changing({ kind: 'grantPermission', role: 'ann', permission }));
@@ -54,7 +56,7 @@ test('all that a user may write counts, and at the limit the user can only delet
   for (const key of ['b', 'd', 'x']) bench.put(key, '1234');
   bench.append('s', 4);
   bench.append('b', 4);
-  assert.is(bench.machine.auth.storedBytesOf('ann'), streamCost + 10);
+  assert.is(bench.machine.auth.storedBytesOf('ann'), streamCost + keyCost + 10);
   const caller = { name: 'ann', passwordIndex: 0 };
   const { index: session } = bench.apply({ op: 'registerCaller', caller });
   let sequence = 0;
@@ -81,10 +83,10 @@ test('all that a user may write counts, and at the limit the user can only delet
   const { auth } = restored(bench.machine);
   assert.equal(auth.state.limits.get('ann'), {
     requestsPerSecond: 0,
-    storedBytes: streamCost + 20,
+    storedBytes: limit,
     watches: 3,
   });
-  assert.is(auth.storedBytesOf('ann'), streamCost + 16 + 40, 'a record and a run more');
+  assert.is(auth.storedBytesOf('ann'), streamCost + keyCost + 16 + 40, 'a record and a run more');
   bench.apply(changing({ kind: 'deleteUser', user: 'ann' }));
   assert.is(bench.machine.auth.state.limits.get('ann'), undefined);
 });

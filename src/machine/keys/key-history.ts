@@ -13,6 +13,7 @@ import { StoreDamageError } from '../../base/store.js';
 import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import { type Rows, rowsIn } from '../store/rows.js';
 import { numberInKey, numberKey, table, withPrefix } from '../store/tables.js';
 import { liveOf, type StoredVersion } from './key-index.js';
@@ -163,7 +164,7 @@ export class KeyHistory {
     this.#rows.put(table.history + numberKey(start.position), this.#writer.unfinished());
   }
 
-  /** Reads the index and the open block from their rows. */
+  /** Reads the index and the open block. @throws StateRowError when that block is missing. */
   load(): void {
     for (const [key, row] of rowsIn(this.#rows, withPrefix(table.historyIndex))) {
       const reader = new ByteReader(row);
@@ -172,7 +173,8 @@ export class KeyHistory {
     }
     const last = this.#starts.at(this.#starts.length - 1);
     if (last === undefined) return;
-    const row = this.#rowOf(last);
+    const row = this.#rows.get(table.history + numberKey(last.position));
+    if (row === null) throw new StateRowError('a history without its end');
     this.#writer.raw(row);
     this.#writtenBytes = row.length;
     this.#open = decodeBlock(row, last);
