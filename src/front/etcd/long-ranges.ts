@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
@@ -19,6 +20,9 @@ import { keyValue } from './key-requests.js';
 
 /** The bytes that a key takes in a response besides its name and value, roughly. */
 const keyBytes = 32;
+
+/** A page is the server's own read, with the limits of a reply. */
+const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0 };
 
 /** A range that is being answered. */
 interface LongRange {
@@ -44,7 +48,7 @@ export class LongRanges {
   /** @param op sorted by key, and with a revision that was read in this turn */
   answer(op: RangeOp, call: LongRange['call'], summary: LongRange['summary']): void {
     const release = this.#context.state.keyChanges.hold(op.revision);
-    this.#ranges.push({ call, summary, rest: { ...op, page: 'next' }, bytes: 0, release });
+    this.#ranges.push({ call, summary, rest: { ...op, local, page: 'next' }, bytes: 0, release });
     if (this.#ranges.length === 1) this.#readPage();
   }
 

@@ -140,10 +140,16 @@ export class KeyIndex {
 
   /** Deletes all keys of a span. */
   deleteSpan(span: KeySpan, position: number): void {
-    for (const border of [span.from, span.end]) if (border !== null) this.#splitAt(border);
+    this.splitAround(span);
     for (const section of this.sections.within(span)) {
       if (section.count > 0) this.deleteIn(section, { position, lease: 0 }, section);
     }
+  }
+
+  /** Makes each section with live keys lie inside a span or outside it. A tombstone must not reach
+   * beyond the span of its deletion, because the sweeper looks only there. */
+  splitAround({ from, end }: KeySpan): void {
+    for (const border of [from, end]) if (border !== null) this.#splitAt(border);
   }
 
   /** Adds a tombstone to a section. @param deleted the totals of the keys that it deletes */

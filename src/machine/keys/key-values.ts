@@ -414,8 +414,9 @@ export class KeyValues {
     const count = parts.reduce((sum, part) => sum + part.count, 0);
     const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
     const tombstone = { position: this.#pushDeletion({ span, lease, count, bytes }), lease };
-    // The sweeper may have merged sections since the preparation, but only a write splits one.
     const index = this.#index;
+    index.splitAround(span);
+    // The sweeper may have merged sections since the preparation, but only a write splits a part.
     for (const part of parts) index.deleteIn(index.sections.of(part.first), tombstone, part);
     return count;
   }

@@ -149,7 +149,8 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
           return answer({ ok: false, error: result });
         }
         assert(result.kind === 'range' || result.kind === 'txn', 'a question writes nothing');
-        if (op.op === 'range' && op.page !== undefined && result.kind === 'range') {
+        // The server's own reads have their own holds, and must not end that of a client's list.
+        if (op.op === 'range' && op.page !== undefined && !op.local && result.kind === 'range') {
           pageHolds.pageRead(op.revision || revision, op.page, result.more);
         }
         answer({ ok: true, value: { revision, result } });
