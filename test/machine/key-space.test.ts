@@ -29,6 +29,21 @@ function filled(count: number): Store {
   return store;
 }
 
+function liveKeys({ keys }: Store): readonly string[] {
+  return [...keys.reader.list(everyKey)].flatMap((version) => version?.key ?? []);
+}
+
+/** Deletes and compacts everything. @returns the number of rows that the sweeper leaves */
+function rowsLeft(store: Store): number {
+  store.keys.deleteSpan(everyKey);
+  store.keys.commit();
+  write(store, 'last', 1);
+  store.keys.compact(store.keys.revision);
+  store.sweep();
+  store.flush();
+  return store.disk.size;
+}
+
 const deletions: Readonly<Record<string, (store: Store) => number>> = {
   'a range': ({ keys }) => keys.deleteSpan({ from: 'key 1', end: 'key 5' }),
   'a lease': ({ keys }) => keys.deleteLeaseKeys(1).count,
@@ -46,7 +61,9 @@ for (const [name, deletion] of Object.entries(deletions)) {
     assert.equal([gone.length, gone], [count, [...new Set(gone)].sort()]);
     assert.ok(gone.every((key) => store.keys.get(key) === null));
     assert.is(store.keys.measure(everyKey).count, 6000 - count);
+    assert.is(liveKeys(store).length, 6000 - count);
     for (const key of gone.slice(0, 600)) write(store, key, 1, 1);
+    assert.is(liveKeys(store).length, 6000 - count + 600);
     const later = store.restored().changes(revision).slice(0, count);
     assert.equal(
       later.map(({ key }) => key),
@@ -74,6 +91,26 @@ test('the rows of compacted changes go, unless a reader holds them', () => {
   store.sweep();
   store.flush();
   assert.ok(store.disk.size <= 5, `${store.disk.size} rows are left`);
+});
+
+test('keys that are written around those of an ended lease are swept too', () => {
+  const store = filled(3000);
+  store.keys.deleteLeaseKeys(1);
+  for (let i = 0; i < 2000; i++) write(store, `${'az'[i % 2]} ${i}`, 1);
+  const left = rowsLeft(store);
+  assert.ok(left <= 5, `${left} rows are left`);
+});
+
+test('a section that shrinks is not merged with one that has a tombstone', () => {
+  const store = new Store({ sectionKeys: 16, blockBytes: 100, commandKeys: 1, deletionKeys: 1 });
+  const { keys } = store;
+  for (const key of ['a', 'b', 'c', 'd', 'e']) write(store, key, 1);
+  keys.delete('d');
+  keys.commit();
+  keys.deleteSpan({ from: 'a', end: 'c' });
+  keys.compact(keys.commit());
+  store.sweep();
+  assert.equal(liveKeys(store), ['c', 'e']);
 });
 
 test('a change takes as much of the history as docs/client.md says', () => {

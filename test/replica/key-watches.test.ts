@@ -9,6 +9,7 @@ import { frameBytesMax } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
 import { Machine } from '../../src/machine/machine.js';
 import { encodeReply } from '../../src/wire/client/client-codec.js';
+import type { WatchRequest } from '../../src/wire/client/client-messages.js';
 import { base } from '../machine/fixtures.js';
 import { put, remove, txn } from '../machine/key-ops.js';
 import { KeyWorld } from '../machine/key-world.js';
@@ -200,6 +201,32 @@ test('trap 54: a revision too large for a message comes in parts, which all fit 
   const row = { kind: 'put', pair: { key: Buffer.alloc(4096), value, ...pair } } as const;
   const reply = { type: 'watched', id: 1, revision: 1, rows: [row], more: false } as const;
   assert.ok(encodeReply(reply).length < frameBytesMax);
+});
+
+/** Deletes 1,100 keys `k…` at once, and puts `z` in the same revision, while a key or range is
+ * watched. @returns what the watch is told, and how many changes were read for it */
+function largeDeletion(from: string, request: Partial<WatchRequest> = {}) {
+  const stage = new WatchStage();
+  for (let i = 1000; i < 2100; i++) stage.put(`k${i}`, `${i}`);
+  const watch = stage.client().watch(1, from, { revision: 1102, ...request });
+  stage.clock.settle();
+  stage.apply(txn([], [remove('k..l'), put('z', '1')]));
+  const { reader } = stage.machine.keyChanges;
+  const changeAt = reader.changeAt.bind(reader);
+  let reads = 0;
+  reader.changeAt = (position) => {
+    reads += 1;
+    return changeAt(position);
+  };
+  stage.clock.settle();
+  return { told: words(watch), reads };
+}
+
+test('a large deletion reaches each watch that overlaps it, and is not read for others', () => {
+  const all = Array.from({ length: 1100 }, (_, i) => `1102 delete k${1000 + i} after ${1000 + i}`);
+  assert.equal(largeDeletion('j', { end: Buffer.from('m'), previous: true }).told, all);
+  assert.equal(largeDeletion('k1500').told, ['1102 delete k1500']);
+  assert.equal(largeDeletion('z'), { told: ['1102 put z=1'], reads: 1 });
 });
 
 test('another machine in the place of the first: everyone goes on from its place', () => {
