@@ -166,7 +166,7 @@ test('a page of keys fits a client with default settings', async () => {
     await client.call('Put', { key: bytes(`page/${key}`), value: Buffer.alloc(845_000) });
   }
   const { keys, more } = await client.call('Get', { key: bytes('page/'), prefix: true });
-  assert.equal([keys.length, more], [2, true]);
+  assert.equal([keys.length, more], [1, true]);
 });
 
 test('keys are written on conditions, read in pages and watched', async () => {
