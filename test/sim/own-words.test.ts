@@ -94,11 +94,15 @@ stageTest('every server knows who is a standby; while there is no leader, nobody
   assert.is(names.size, 1);
   const old = leader();
   assert.ok(old !== undefined);
-  // By power loss. A broken connection would bring the next leader before all miss the old one.
+  const voter = stage.up.find((host) => statusOf(host)?.self.role === 'follower');
+  assert.ok(voter !== undefined);
+  // With a majority left, the next leader could come before all miss the old one.
   old.kill(true);
+  voter.kill(true);
   const isLeaderless = (): boolean => stage.seesAll(({ leader: next }) => next === null);
   stage.until(isLeaderless, 'without a leader');
   assert.equal(reported(), []);
+  voter.start();
   stage.until(() => leader() !== undefined, 'another leader');
   stage.until(hasOne, 'known to all again');
 });
