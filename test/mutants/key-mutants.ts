@@ -339,7 +339,7 @@ export const keyMutants: readonly Mutant[] = [
     name: 'page-hold-ended-by-the-server',
     traps: [],
     file: 'src/replica/reads/local-reads.ts',
-    from: ' && !op.local',
+    from: ' && !op.local?.isHeld',
     to: '',
     killer: pages('does not end with another list'),
     why: "a long range of an etcd client ends another client's list",

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '26354d2627f42b5e4277fd204a98f4fe3e628ee4';
+const pinnedCommit = 'c6ae2582481c4e09b840b95054bf63f0986761a8';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 

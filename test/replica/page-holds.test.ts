@@ -66,7 +66,7 @@ test('other reads of a held revision are refused once it is compacted', () => {
 
 test("a hold does not end with another list, or with a page of the server's own", () => {
   const stage = new Stage(2);
-  const local = { keysMax: 1, bytesMax: 1000, changes: 0 };
+  const local = { keysMax: 1, bytesMax: 1000, changes: 0, isHeld: true };
   assert.equal([stage.read('c'), stage.read('c', { page: 'next', local })], ['old c', 'old c']);
   assert.equal([stage.read('c'), stage.read('c')], ['old c', 'COMPACTED']);
 });

@@ -160,6 +160,8 @@ export interface LocalRange {
   readonly bytesMax: number;
   /** So many changes of the revision after `revision` count too. */
   readonly changes: number;
+  /** The reader holds its revision itself. @default the server holds that of a page */
+  readonly isHeld?: boolean;
 }
 
 /** A condition of a transaction: every key of the range must meet it. If the range has no keys,

@@ -149,8 +149,8 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
           return answer({ ok: false, error: result });
         }
         assert(result.kind === 'range' || result.kind === 'txn', 'a question writes nothing');
-        // The server's own reads have their own holds, and must not end that of a client's list.
-        if (op.op === 'range' && op.page !== undefined && !op.local && result.kind === 'range') {
+        // A read with its own hold must not end that of a client's list.
+        if (op.op === 'range' && op.page && !op.local?.isHeld && result.kind === 'range') {
           pageHolds.pageRead(op.revision || revision, op.page, result.more);
         }
         answer({ ok: true, value: { revision, result } });
