@@ -47,7 +47,7 @@ export const migrationMutants: readonly Mutant[] = [
     file: 'src/machine/keys/key-values.ts',
     from: 'old?.modRevision === modRevision ? modRevision + 1 : modRevision',
     to: 'modRevision',
-    killer: { file: 'machine/importing.test.ts', test: 'two changes of a key in one revision' },
+    killer: { file: 'machine/importing.test.ts', test: 'a missing version within a revision' },
     why: 'a watch begins with changes that do not follow from each other',
   },
   {
