@@ -204,7 +204,7 @@ test('delete says what it has deleted, and fails for a stream that does not exis
   const stage = await withRecords(3);
   const remove = (json = false) => stage.run((c) => commands.deleteStream(c, 'log'), json);
   assert.match((await remove())[0] ?? '', /^deleted .*log.*records: 3, groups: 0/);
-  assert.match((await remove())[0] ?? '', /^error: .*"log"/);
+  assert.equal(await remove(), ['error: the stream does not exist']);
   await stage.client.append('again');
   assert.equal(await remove(true), ['{"deleted":"log","records":1,"groups":0}']);
 });
