@@ -27,8 +27,8 @@ export const txnOpsMax = 16_384;
 /** Most keys that one command may scan. They take about 0.2 s, during which no server answers. */
 export const scannedKeysMax = 100_000;
 
-/** The policy setting for the most disk space that the history of keys takes, MiB. Above it, the oldest
- * part is compacted. */
+/** The policy setting for the most disk space that the history of keys takes, MiB. Above it, the
+ * oldest part is compacted. */
 export const keyHistorySetting = { name: 'history-mib', initial: 512, least: 1, most: 1_000_000 };
 
 /** The policy setting for how long a container znode stays after it has lost its last child,

@@ -1,6 +1,6 @@
 /**
- * What the key-value store does with its rows: large deletions change few of them, what is compacted
- * goes, the history has a bound, and a read of the distant past takes few steps.
+ * What the key-value store does with its rows: large deletions change few of them, what is
+ * compacted goes, the history has a bound, and a read of the distant past takes few steps.
  */
 
 import { test } from 'uvu';

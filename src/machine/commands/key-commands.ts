@@ -147,7 +147,8 @@ export interface RangeOp extends KeyRange {
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
   /** It reads a page of a list. The server keeps the revision of the first page for a while, and
-   * answers the next ones even if it is compacted. Transactions ignore this. @default it does not */
+   * answers the next ones even if it is compacted. Transactions ignore this. @default it does
+   * not */
   readonly page?: 'first' | 'next';
   /** Only for a server's own reads, because it is not encoded. */
   readonly local?: LocalRange;

@@ -1,7 +1,7 @@
 /**
  * The changes of the key-value store, in order: for watches and reads of the past. They are stored
- * in blocks, in the table `history`, by the position of their first change. The table `historyIndex`
- * says where each block begins, and is also in memory.
+ * in blocks, in the table `history`, by the position of their first change. The table
+ * `historyIndex` says where each block begins, and is also in memory.
  *
  * The cost of a change estimates the space that it keeps in use until it is compacted. It depends
  * only on the log, so that all replicas compact at the same point. The borders of blocks do not.

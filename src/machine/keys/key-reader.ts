@@ -1,7 +1,7 @@
 /**
- * Reads the key-value store as it was at a position (key-version.ts). It begins at the newest version
- * of a key, and goes back through the history. The changes of a large deletion are not stored: they
- * are the keys that existed just before it.
+ * Reads the key-value store as it was at a position (key-version.ts). It begins at the newest
+ * version of a key, and goes back through the history. The changes of a large deletion are not
+ * stored: they are the keys that existed just before it.
  *
  * Invariant: later changes do not affect what is read for a position. The caller must ensure that
  * the history from there on is not removed meanwhile (`KeyValues.hold`).
@@ -48,8 +48,8 @@ export class KeyReader {
   }
 
   /**
-   * Yields the keys of a span as they were before a position. It yields null for each other row that
-   * it reads, so that the caller can limit its work. The store may change between two steps.
+   * Yields the keys of a span as they were before a position. It yields null for each other row
+   * that it reads, so that the caller can limit its work. The store may change between two steps.
    * @param position @default each key as it is shortly before its step
    */
   *list(

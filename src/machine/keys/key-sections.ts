@@ -1,7 +1,8 @@
 /**
- * Divides the keys into sections of a few hundred neighbours, and keeps a summary of each in memory:
- * about one byte for each key. With the summaries, a range is counted or deleted by reading only
- * the two sections at its ends. They are stored in the table `keySections`, by their first keys.
+ * Divides the keys into sections of a few hundred neighbours, and keeps a summary of each in
+ * memory: about one byte for each key. With the summaries, a range is counted or deleted by reading
+ * only the two sections at its ends. They are stored in the table `keySections`, by their first
+ * keys.
  *
  * Invariant: the sections cover all possible keys, without overlaps. Their borders may differ
  * between servers, and no result depends on them.

@@ -1,6 +1,6 @@
 /**
- * Removes the rows that only compacted changes need: replaced values, deleted keys, and the blocks of
- * the history. It follows the history, in small steps. Each server does so at its own pace.
+ * Removes the rows that only compacted changes need: replaced values, deleted keys, and the blocks
+ * of the history. It follows the history, in small steps. Each server does so at its own pace.
  *
  * Invariant: it changes nothing that a reader sees at or after the position that it has reached. A
  * step that is repeated after a restart does no harm.

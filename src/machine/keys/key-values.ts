@@ -3,10 +3,10 @@
  * model). A command writes at the next revision and ends with `commit`, so all its changes have the
  * same revision. A command that changes nothing creates no revision.
  *
- * Its data is in rows: the index has the newest version of each key, and the history has the changes
- * in order. A compaction only sets a number, and a large deletion only marks sections of the index.
- * The sweeper removes their rows later. No result depends on its progress.
- * Source: docs/adr/0111.
+ * Its data is in rows: the index has the newest version of each key, and the history has the
+ * changes in order. A compaction only sets a number, and a large deletion only marks sections of
+ * the index. The sweeper removes their rows later. No result depends on its progress. Source:
+ * docs/adr/0111.
  */
 
 import { assert } from '../../base/assert.js';
@@ -38,8 +38,8 @@ export interface KeySizes {
   readonly sectionKeys: number;
   /** The size of a block of the history, bytes. A read of the past decodes a whole one. */
   readonly blockBytes: number;
-  /** A deletion is large if its command would then have changed more than `commandKeys` keys, and it
-   * has more than `deletionKeys` itself. These two must be equal on all servers. */
+  /** A deletion is large if its command would then have changed more than `commandKeys` keys, and
+   * it has more than `deletionKeys` itself. These two must be equal on all servers. */
   readonly commandKeys: number;
   readonly deletionKeys: number;
 }

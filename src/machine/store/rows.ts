@@ -23,8 +23,8 @@ type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null
 /** Estimated bytes in V8 of a changed row, without its key and value. */
 const changeCost = 160;
 
-/** `rowsIn` reads one row at first, because many readers want no more. Then it reads more at a time,
- * up to this many rows, or about this many bytes. */
+/** `rowsIn` reads one row at first, because many readers want no more. Then it reads more at a
+ * time, up to this many rows, or about this many bytes. */
 const pageRowsMax = 256;
 const pageBytes = 256 * 1024;
 
