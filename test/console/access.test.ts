@@ -14,6 +14,7 @@ import {
   type Reader,
   unsentBytesMax,
 } from '../../src/front/console/event-streams.js';
+import { childrenSpan } from '../../src/machine/znodes/znode.js';
 import { type Browsable, keyQuestions } from '../../src/front/console/key-questions.js';
 import type { Failure } from '../../src/front/console/messages.js';
 import { Tickets } from '../../src/front/console/tickets.js';
@@ -164,9 +165,10 @@ test('the ACL of a znode hides its data and its children', async () => {
   const space = 'znodes';
   const { rows } = await stage.ask('search', { space, text: 'needle', from: '' });
   assert.equal(rows, [{ key: '/open', excerpt: 'needle' }]);
-  const below = await stage.ask('search', { space, text: '', from: '/closed' });
+  const { from } = childrenSpan('/closed');
+  const below = await stage.ask('search', { space, text: '', from });
   assert.equal([below.rows.length, below.scanned], [2, 2], 'only the children of /zookeeper');
-  const exported = await stage.ask('pairs', { space, keys: [], prefix: '/', from: '/closed' });
+  const exported = await stage.ask('pairs', { space, keys: [], prefix: '/', from });
   assert.is(exported.rows.length, 2, 'the same two');
   // A wrong guess of the zxid gets the same answer as the right one.
   const guess = { space, changes: [{ key: '/closed', value: '', expected: 999 }] };
