@@ -14,11 +14,11 @@ import {
   type Reader,
   unsentBytesMax,
 } from '../../src/front/console/event-streams.js';
-import { childrenSpan } from '../../src/machine/znodes/znode.js';
 import { type Browsable, keyQuestions } from '../../src/front/console/key-questions.js';
 import type { Failure } from '../../src/front/console/messages.js';
 import { Tickets } from '../../src/front/console/tickets.js';
 import { zkError } from '../../src/machine/commands/znode-commands.js';
+import { childrenSpan } from '../../src/machine/znodes/znode.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { newSecretText } from '../../src/transport/gate/network-secret.js';
 import { AuthClient } from '../etcd/auth-client.js';
