@@ -16,7 +16,7 @@ import { liveOf } from './key-index.js';
 import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
 import { compactedAway, gapFault, type KeyValues } from './key-values.js';
-import { answerBytesOf, isLive, type KeyVersion } from './key-version.js';
+import { answerBytesOf, inlineBytesMax, isLive, type KeyVersion } from './key-version.js';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
 export function revisionFault(keys: KeyValues, revision: number): ErrorInfo | null {
@@ -216,10 +216,26 @@ function orderOf({ sortBy, descending }: RangeOp, reader: KeyReader): VersionOrd
     case 'mod':
       return by((a, b) => a.modRevision - b.modRevision);
     case 'value':
-      return by((a, b) => compareBytes(reader.valueOf(a), reader.valueOf(b)));
+      return by(valueOrder(reader));
     default:
       return unreachable(sortBy);
   }
+}
+
+/** Compares values. It keeps the beginnings of long ones, which decide most comparisons. */
+function valueOrder(reader: KeyReader): VersionOrder {
+  const beginnings = new WeakMap<KeyVersion, Uint8Array>();
+  const beginningOf = (version: KeyVersion): Uint8Array => {
+    const known = version.inline ?? beginnings.get(version);
+    if (known !== undefined) return known;
+    const beginning = new Uint8Array(reader.valueOf(version).subarray(0, inlineBytesMax + 1));
+    beginnings.set(version, beginning);
+    return beginning;
+  };
+  return (a, b) => {
+    const order = compareBytes(beginningOf(a), beginningOf(b));
+    return order !== 0 || a === b ? order : compareBytes(reader.valueOf(a), reader.valueOf(b));
+  };
 }
 
 function isAskedFor({ modRevision, createRevision }: KeyVersion, op: RangeOp): boolean {
