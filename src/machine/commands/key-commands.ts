@@ -147,7 +147,8 @@ export interface RangeOp extends KeyRange {
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
   /** It reads a page of a list. The server keeps the revision of the first page for a while, and
-   * answers the next ones even if it is compacted. Transactions ignore this. @default it does not */
+   * answers the next ones even if it is compacted. Transactions ignore this. @default it does
+   * not */
   readonly page?: 'first' | 'next';
   /** Only for a server's own reads, because it is not encoded. */
   readonly local?: LocalRange;
@@ -160,6 +161,8 @@ export interface LocalRange {
   readonly bytesMax: number;
   /** So many changes of the revision after `revision` count too. */
   readonly changes: number;
+  /** The reader holds its revision itself. @default the server holds that of a page */
+  readonly isHeld?: boolean;
 }
 
 /** A condition of a transaction: every key of the range must meet it. If the range has no keys,
