@@ -138,7 +138,7 @@ const table = [
       ...front,
       'machine/commands/(?:byte-text|permission-names)\\.ts',
       'machine/znodes/',
-      'machine/keys/(?:key-version|value-blocks)\\.ts',
+      'machine/keys/(?:key-version|key-reader)\\.ts',
     ],
     node: ['crypto', 'http', 'stream', 'stream/promises', 'zlib'],
   },
