@@ -13,7 +13,7 @@ import type { ByteText } from '../commands/byte-text.js';
 
 /** Longer values have a row of their own, bytes. So they are written once, and a scan of keys or a
  * deletion does not read them. Shorter ones are copied with their version, which saves a read. */
-const inlineBytesMax = 512;
+export const inlineBytesMax = 512;
 
 /** Every 32nd version of a key is a target of the first shortcut, every 1,024th of the second, and
  * so on. So a reader passes a million versions in about a hundred steps. */
