@@ -3,6 +3,7 @@
  * one of them exit or exceed its memory. The tests share the cluster, and build on each other.
  */
 
+// soak only: even its smallest size takes more than five minutes
 // runs alone: three servers write gigabytes
 // time limit: 3000 s
 
