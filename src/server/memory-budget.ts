@@ -12,7 +12,7 @@ import { getHeapStatistics } from 'node:v8';
 import { mebibyte } from '../base/units.js';
 import type { Usage } from '../base/usage.js';
 
-/** The least memory with which a server is tested to survive the largest requests, bytes. */
+/** The least memory that a server should have, bytes. */
 export const memoryBytesAdvised = 512 * mebibyte;
 
 /** What this process can have, bytes. */
