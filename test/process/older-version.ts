@@ -29,7 +29,7 @@ export const history: Requirement = {
   isMet: () => succeeds('git', 'cat-file', '-e', `${pinnedCommit}^{commit}`),
 };
 
-/** Builds it, unless it is in the cache. @returns a directory with its bin and dist/program */
+/** Builds it, unless it is in the cache. @returns a directory from which it can run */
 export function buildOlderVersion(): string {
   const directory = join(cache, pinnedCommit);
   if (existsSync(directory)) return directory;
@@ -40,7 +40,7 @@ export function buildOlderVersion(): string {
     execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', '.', source]);
     execFileSync('git', ['checkout', '--quiet', pinnedCommit], { cwd: source });
     execFileSync('make', ['build'], { cwd: source, stdio: 'inherit' });
-    for (const part of ['package.json', 'bin', 'dist/program']) {
+    for (const part of ['package.json', 'bin', 'dist/program', 'node_modules/@lmdb']) {
       cpSync(join(source, part), join(built, part), { recursive: true });
     }
     // The cache never holds half a build. Another run may have finished first.
