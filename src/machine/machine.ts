@@ -536,10 +536,9 @@ export class Machine {
   /** Whether `apply` would pass the command on to be executed. It changes nothing. */
   #isAdmitted(command: Command): boolean {
     const { tag = null } = command as { readonly tag?: SessionTag | null };
-    const { sessions, idempotency } = this.#parts;
+    const { sessions } = this.#parts;
     const caller = this.#callerFor(tag);
     if (tag !== null && !sessions.isNext(tag)) return false;
-    if (command.op === 'writeOnce' && !idempotency.isNew(command, caller?.name)) return false;
     return this.#fault(command, caller) === null;
   }
 
