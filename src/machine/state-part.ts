@@ -3,8 +3,8 @@
  * sessions. The machine passes each command and row to the kind that it belongs to (formats.ts).
  * The bytes of a kind are defined in its `…-format.ts`.
  *
- * Invariant: all state depends on the log alone. Equal entries give equal states, replies and rows
- * on every server.
+ * Invariant: all state depends on the log alone. Equal entries give equal states and replies on
+ * every server. Only the rows of keys may differ, because each server sweeps at its own pace.
  */
 
 import type { LogBase } from '../raft/types.js';
