@@ -15,7 +15,7 @@ import type { KeyValue } from './commands/key-commands.js';
 import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
 import { type AuthRow, StateRowError } from './snapshot/state-rows.js';
-import type { Weight } from './state-part.js';
+import type { Rows } from './store/rows.js';
 import { ZnodeImporting } from './znodes/znode-importing.js';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
@@ -30,16 +30,15 @@ const base: LogBase = {
 
 /** See the head of the file. */
 export class MachineImporting {
-  readonly #parts = MachineParts.of(base);
+  readonly #parts: MachineParts;
   /** The history is complete from this revision on. */
   #completeFrom = 0;
   /** Leases that live keys have, and that were not added. */
   readonly #missingLeases = new Set<LeaseId>();
 
-  /** The estimated memory of the rows so far, which have no store. */
-  get memory(): Weight {
-    const { overlayBytes, overlayHeapBytes } = this.#parts.rows;
-    return { heap: overlayHeapBytes, total: overlayBytes };
+  /** @param rows their tables must be empty. @default they stay in memory */
+  constructor(rows?: Rows) {
+    this.#parts = MachineParts.of(base, rows);
   }
 
   /** Begins to add ZooKeeper's tree. A session needs its lease first. */

@@ -12,7 +12,10 @@ import { Rng } from '../../src/base/rng.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { createServer } from '../../src/server/embed.js';
 import { importEtcd } from '../../src/server/migration/etcd-import.js';
+import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
+import { ImportRows } from '../../src/server/migration/import-rows.js';
 import { restoreBackup } from '../../src/server/offline/restore-backup.js';
+import { withStoreIn } from '../../src/server/offline/temporary-store.js';
 import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { withFolder } from '../server/with-folder.js';
 import { Contents } from './contents.js';
@@ -97,10 +100,25 @@ testWithEtcd('keys or values beyond the limits are refused', () =>
     assert.match(await restore({ replaces: [] }), /omit --replace/);
     assert.not.ok(fs.existsSync(data));
     assert.is(await restore(), '');
-    const tight = importEtcd(`${folder}/db`, quiet, { heap: 100, total: 1e9 });
-    assert.match(await refusal(tight), /do not fit into Node's heap/);
-    const full = importEtcd(`${folder}/db`, quiet, { heap: 1e9, total: 100 });
-    assert.match(await refusal(full), /do not fit into the memory of this machine/);
+  }),
+);
+
+testWithEtcd('an import through a store gives the same keys, and keeps few in memory', () =>
+  withEtcd(async ({ folder, etcd, theirs }) => {
+    await theirs.random(5, 300);
+    const file = `${folder}/db`;
+    await etcd.ctl('snapshot', 'save', file);
+    const hashWith = async (rows: ImportRows) => {
+      const { machine, summary } = await importEtcd(file, quiet, rows);
+      return { summary, hash: [...etcdStorage.hash(machine, summary.revision)].at(-1) };
+    };
+    const inMemory = new ImportRows();
+    const expected = await hashWith(inMemory);
+    await withStoreIn(folder, async (store) => {
+      const rows = new ImportRows(store, 1000);
+      assert.equal(await hashWith(rows), expected);
+      assert.ok(rows.unwrittenBytes < 1000 && inMemory.unwrittenBytes > 3000);
+    });
   }),
 );
 

@@ -9,7 +9,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { JuteWriter } from '../../src/front/zookeeper/jute.js';
 import { opCode } from '../../src/front/zookeeper/requests.js';
+import { Rows } from '../../src/machine/store/rows.js';
 import { readerOf, type StoredState } from '../../src/server/migration/zookeeper-files.js';
+import { StoredNodes } from '../../src/server/migration/zookeeper-nodes.js';
 import { Replay } from '../../src/server/migration/zookeeper-replay.js';
 
 interface Transaction {
@@ -45,15 +47,16 @@ function replay(state: StoredState, transactions: readonly Transaction[]): Store
 }
 
 test('a log gives the same nodes, even if the snapshot is ahead of its end', () => {
-  const empty = (): StoredState => ({ sessions: new Map(), nodes: new Map() });
+  const empty = (): StoredState => ({ sessions: new Map(), nodes: new StoredNodes(new Rows()) });
   const all = [create('/a', 'first'), create('/a/b', 'child'), setData('/a', 'second', 1)];
   for (let logged = 2; logged <= all.length; logged++) {
     const log = all.slice(0, logged);
-    const { nodes } = replay(empty(), log);
-    assert.is(nodes.size, 2);
+    const nodes = [...replay(empty(), log).nodes.entries()];
+    assert.is(nodes.length, 2);
     for (let saved = 1; saved <= all.length; saved++) {
       const snapshot = replay(empty(), all.slice(0, saved));
-      assert.equal(replay(snapshot, log).nodes, nodes, `${saved} saved, ${logged} logged`);
+      const replayed = [...replay(snapshot, log).nodes.entries()];
+      assert.equal(replayed, nodes, `${saved} saved, ${logged} logged`);
     }
   }
 });

@@ -6,7 +6,7 @@
 // time limit: 240 s
 
 import * as fs from 'node:fs';
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -16,8 +16,10 @@ import { saverOfStopped } from '../../src/cli/folder/snapshot.js';
 import { exportZnodes, importZnodes } from '../../src/cli/zk/zk-migration.js';
 import type { Znodes } from '../../src/machine/znodes/znodes.js';
 import { createServer } from '../../src/server/embed.js';
+import { ImportRows } from '../../src/server/migration/import-rows.js';
 import { filesOf } from '../../src/server/migration/zookeeper-files.js';
 import { importZooKeeper } from '../../src/server/migration/zookeeper-import.js';
+import { withStoreIn } from '../../src/server/offline/temporary-store.js';
 import { CommandStage, closeStages } from '../cli/command-stage.js';
 import { timeCheckpoint } from '../machine/time-checkpoint.js';
 import { withFolder } from '../server/with-folder.js';
@@ -80,14 +82,18 @@ async function fill(address: string): Promise<ZkClient> {
 }
 
 /** The imported state after a change to a copy of the folder, or the message of the refusal. */
-async function imported(folder: string, change: (files: Files) => void): Promise<unknown> {
+async function imported(
+  folder: string,
+  change: (files: Files) => void,
+  rows?: ImportRows,
+): Promise<unknown> {
   const copy = `${folder}-copy`;
   fs.rmSync(copy, { recursive: true, force: true });
   fs.cpSync(folder, copy, { recursive: true });
   const named = (kind: 'snapshot' | 'log') => filesOf(copy, kind).map(({ file }) => file);
   change({ snapshots: named('snapshot'), logs: named('log') });
   try {
-    const { machine } = await importZooKeeper({ folder: copy });
+    const { machine } = await importZooKeeper({ folder: copy }, rows);
     const { tree } = machine.znodes;
     const nodes = [...tree.all()].map((node) => ({ ...node, data: textOf(tree.dataOf(node)) }));
     const withDeadlines = nodes
@@ -170,10 +176,11 @@ async function checkChanges(folder: string): Promise<void> {
   for (const folders of [{ folder: `${folder}-not` }, { folder, logDir: `${folder}-not` }]) {
     assert.match(String(await importZooKeeper(folders).catch(String)), '-not does not exist: name');
   }
-  const refusalAt = (heap: number, total: number) =>
-    importZooKeeper({ folder }, { heap, total }).then(() => 'imported', String);
-  assert.match(await refusalAt(1000, 1e9), "the znodes do not fit into Node's heap");
-  assert.match(await refusalAt(1e9, 1000), 'the znodes do not fit into the memory of this machine');
+  await withStoreIn(dirname(folder), async (store) => {
+    const rows = new ImportRows(store, 20_000);
+    assert.equal(await imported(folder, () => {}, rows), expected, 'through a store');
+    assert.ok(rows.unwrittenBytes < 40_000, `${rows.unwrittenBytes} bytes are in memory`);
+  });
 }
 
 testWithZooKeeper('nodes and sessions move from ZooKeeper to Quorate, and back', () =>

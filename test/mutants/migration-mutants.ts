@@ -28,7 +28,7 @@ export const migrationMutants: readonly Mutant[] = [
     traps: [],
     file: 'src/server/migration/zookeeper-replay.ts',
     from: 'const ofParent = { creates: reader.int(), pzxid: zxid };',
-    to: 'const ofParent = { creates: reader.int(), pzxid: zxid };\n    if (nodes.has(path)) return;',
+    to: 'const ofParent = { creates: reader.int(), pzxid: zxid };\n    if (nodes.get(path)) return;',
     killer: { file: 'migration/zookeeper-replay.test.ts', test: 'a log gives the same nodes' },
     why: 'the result depends on what the snapshot happened to contain',
   },

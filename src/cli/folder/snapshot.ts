@@ -82,12 +82,10 @@ export async function saveSnapshot(
 /** Verifies a whole backup file. */
 export async function verifySnapshot(file: string, options: GlobalOptions): Promise<void> {
   const { verifyBackup } = await import('../../server/offline/backup.js');
-  const { importEtcd, isEtcdSnapshot } = await import('../../server/migration/etcd-import.js');
+  const { isEtcdSnapshot, verifyEtcd } = await import('../../server/migration/etcd-import.js');
   const summary = await withInputFile(file, options, (path) =>
     withProgress('verified', async (reported) =>
-      isEtcdSnapshot(path)
-        ? (await importEtcd(path, reported)).summary
-        : verifyBackup(path, reported),
+      isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
     ),
   );
   if (options.json === true) return printJson({ ...summary, file });

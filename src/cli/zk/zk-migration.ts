@@ -2,7 +2,9 @@
  * `quorate zk import` and `export`: from ZooKeeper's data folder to a new cluster, and back.
  */
 
+import { tmpdir } from 'node:os';
 import { formatZooKeeperId } from '../../base/lease-id.js';
+import type { Store } from '../../base/store.js';
 import type { ZooKeeperSummary } from '../../server/migration/zookeeper-files.js';
 import type { ZooKeeperFolders } from '../../server/migration/zookeeper-import.js';
 import type { RestoreWords } from '../../server/offline/restore-backup.js';
@@ -21,13 +23,18 @@ export async function importZnodes(
 ): Promise<void> {
   const { importZooKeeper } = await import('../../server/migration/zookeeper-import.js');
   const { restoreFrom } = await import('../../server/offline/restore-backup.js');
-  const read = async () => {
-    const { summary: from, machine } = await importZooKeeper({ ...flags, folder });
+  const { ImportRows } = await import('../../server/migration/import-rows.js');
+  const { withStoreIn } = await import('../../server/offline/temporary-store.js');
+  const read = async (store: Store) => {
+    const rows = new ImportRows(store);
+    const { summary: from, machine } = await importZooKeeper({ ...flags, folder }, rows);
     const origin = `ZooKeeper at zxid ${formatZooKeeperId(from.zxid)}`;
     const fingerprint = summaryText(from);
     return { from, machine, origin, fingerprint, replaces: [], backup: null };
   };
-  const restored = await withProgress('imported', (reported) => restoreFrom(read, flags, reported));
+  const restored = await withProgress('imported', (reported) =>
+    withStoreIn(tmpdir(), (store) => restoreFrom(() => read(store), flags, reported)),
+  );
   warnOfClock(restored);
   if (isJson) return printJson(restored);
   const { data, from } = restored;

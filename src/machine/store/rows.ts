@@ -48,7 +48,6 @@ export class Rows implements RowReader {
   readonly #store: ReadableStore;
   #overlay = noChanges();
   #overlayBytes = 0;
-  #overlayHeapBytes = 0;
   /** The batches that are being written, the oldest first. */
   readonly #batches: Changes[] = [];
   #batchBytes = 0;
@@ -63,11 +62,6 @@ export class Rows implements RowReader {
   /** Estimated memory of the changes that `takeBatch` would return, bytes. */
   get overlayBytes(): number {
     return this.#overlayBytes;
-  }
-
-  /** The share of `overlayBytes` in the JavaScript heap: all but the values. */
-  get overlayHeapBytes(): number {
-    return this.#overlayHeapBytes;
   }
 
   /** Estimated memory of all changes that the store does not have yet, bytes. */
@@ -112,7 +106,6 @@ export class Rows implements RowReader {
     this.#batchBytes += bytes;
     this.#overlay = noChanges();
     this.#overlayBytes = 0;
-    this.#overlayHeapBytes = 0;
     this.#reader = layered(this.#store, [...this.#batches, this.#overlay]);
     const written = (): void => {
       assert(this.#batches.shift() === batch, 'batches are written in order, each once');
@@ -125,9 +118,7 @@ export class Rows implements RowReader {
   #change(key: string, value: Uint8Array | null): void {
     // A replaced value still counts: it may share its buffer with others that are needed.
     const isNew = this.#overlay.set(key, value);
-    const heapBytes = isNew ? changeCost + key.length : 0;
-    this.#overlayHeapBytes += heapBytes;
-    this.#overlayBytes += heapBytes + (value?.length ?? 0);
+    this.#overlayBytes += (isNew ? changeCost + key.length : 0) + (value?.length ?? 0);
   }
 }
 

@@ -1,9 +1,10 @@
 /**
  * Reads a snapshot file of etcd (etcd-file.ts) into a machine. It checks the hash first. Memory:
- * one page of the file, and the resulting state.
+ * one page of the file, and one batch of rows.
  */
 
 import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax } from '../../base/limits.js';
@@ -14,9 +15,9 @@ import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
 import { bumpedFloor, floorAt } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
-import type { Weight } from '../../machine/state-part.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { Reported } from '../offline/backup.js';
+import { withTemporaryStore } from '../offline/temporary-store.js';
 import type { BoltEntry } from './bolt-format.js';
 import { BoltReader, isBoltFile } from './bolt-reader.js';
 import {
@@ -30,7 +31,7 @@ import {
   subRevisionOf,
 } from './etcd-file.js';
 import { authBucketNames, authRowsOf } from './etcd-users.js';
-import { importBounds, validateImportMemory } from './import-memory.js';
+import { ImportRows } from './import-rows.js';
 
 const hashBytes = 32;
 
@@ -59,12 +60,19 @@ export function isEtcdSnapshot(file: string): boolean {
   }
 }
 
+/** Reads a file, only to check it. @throws QuorateError as `importEtcd` does. */
+export function verifyEtcd(file: string, reported: Reported): Promise<EtcdSummary> {
+  return withTemporaryStore(file, tmpdir(), async (store) => {
+    return (await importEtcd(file, reported, new ImportRows(store))).summary;
+  });
+}
+
 /** @param bump the least amount by which the revision rises
  * @throws QuorateError when the file is damaged, or its contents are beyond the limits. */
 export async function importEtcd(
   file: string,
   reported: Reported,
-  bounds = importBounds(),
+  rows = new ImportRows(),
   bump = 0,
 ): Promise<Imported> {
   const opened = fs.openSync(file, 'r');
@@ -74,7 +82,7 @@ export async function importEtcd(
     const names = ['key', 'lease', 'meta', ...authBucketNames];
     const reader = new BoltReader(opened, bytes - hashBytes, names);
     if (!reader.has('key')) throw new WireError('it has no bucket of keys');
-    const { machine, revision } = await stateOf(reader, bounds, bump, () => {
+    const { machine, revision } = await stateOf(reader, rows, bump, () => {
       reported(reader.readBytes, bytes);
     });
     return { summary: etcdSummary({ file, bytes, sha256, revision }, machine), machine };
@@ -107,11 +115,11 @@ async function checkedHash(
 
 async function stateOf(
   reader: BoltReader,
-  bounds: Weight,
+  rows: ImportRows,
   bump: number,
   progressed: () => void,
 ): Promise<{ readonly machine: Machine; readonly revision: number }> {
-  const importing = new MachineImporting();
+  const importing = new MachineImporting(rows);
   importing.auth(authRowsOf(reader));
   let compacted = 0;
   for (const { key, value } of reader.entries('meta')) {
@@ -128,7 +136,7 @@ async function stateOf(
     revision = Math.max(revision, pair.modRevision);
     // An entry without a key only raises the revision. A key that is too long is gone by now.
     if (pair.key.length > 0 && pair.key.length <= keyBytesMax) importing.change(pair);
-    validateImportMemory('keys', importing.memory, bounds);
+    await rows.drain();
     if (++changes % changesPerTurn > 0) continue;
     progressed();
     await nextTurn();

@@ -8,15 +8,17 @@
 
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { pipeline } from 'node:stream';
+import { createGunzip } from 'node:zlib';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
+import { mebibyte } from '../../base/units.js';
 import { JuteReader } from '../../front/zookeeper/jute.js';
 import { readAcl } from '../../front/zookeeper/requests.js';
 import type { AclEntry } from '../../machine/commands/znode-commands.js';
 import { permission } from '../../machine/znodes/acl.js';
-import type { ZnodeFields } from '../../machine/znodes/znode.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
+import type { StoredNode, StoredNodes } from './zookeeper-nodes.js';
 
 /** The folder below `dataDir` and `dataLogDir`. */
 export const versionFolder = 'version-2';
@@ -30,23 +32,19 @@ export const zxidsPerEpoch = 2 ** 32;
 /** The owner of a container, and that of a node with a time to live, without its milliseconds. */
 export const specialOwner = { container: -(2n ** 63n), ttl: -(2n ** 56n) } as const;
 
+/** Longest node or transaction, bytes. ZooKeeper's own limit is 1 MiB by default. */
+const recordBytesMax = 64 * mebibyte;
+
 /** The ACL that allows everything. */
 const openAcl: readonly AclEntry[] = [
   { permissions: permission.all, scheme: 'world', id: 'anyone' },
 ];
 
-/** A node as ZooKeeper stores it. Its owner may be one of `specialOwner`. */
-export interface StoredNode extends Omit<ZnodeFields, 'isContainer' | 'ttlMillis'> {
-  data: Uint8Array | null;
-  /** Undefined: the snapshot lacks it, because it was created while the snapshot was written. */
-  acl: readonly AclEntry[] | undefined;
-}
-
 /** The state of ZooKeeper. */
 export interface StoredState {
   /** The timeouts of the sessions, milliseconds. */
   readonly sessions: Map<LeaseId, number>;
-  readonly nodes: Map<string, StoredNode>;
+  readonly nodes: StoredNodes;
 }
 
 /** A snapshot or a log. */
@@ -78,54 +76,156 @@ export function filesOf(folder: string, kind: 'snapshot' | 'log'): readonly Numb
   return files.sort((a, b) => a.zxid - b.zxid);
 }
 
-/** Reads a snapshot. @throws WireError if it is damaged or incomplete */
-export function readSnapshot(file: string): StoredState {
-  const bytes = bytesOf(file);
-  const reader = opened(bytes, 'snapshot');
-  const sessions = new Map(reader.vector(() => [reader.long(), reader.int()] as const));
-  const acls = new Map(reader.vector(() => [reader.long(), readAcl(reader)] as const));
-  acls.set(-1, openAcl);
-  const nodes = new Map<string, StoredNode>();
-  // The root has an empty path.
-  for (let path = reader.string(); path !== '/'; path = reader.string()) {
-    nodes.set(path || '/', {
-      data: reader.buffer(),
-      acl: acls.get(reader.long()),
-      czxid: Number(reader.long()),
-      mzxid: Number(reader.long()),
-      ctime: Number(reader.long()),
-      mtime: Number(reader.long()),
-      version: reader.int(),
-      creates: reader.int(),
-      aversion: reader.int(),
-      owner: reader.long(),
-      pzxid: Number(reader.long()),
-    });
+/**
+ * Reads a snapshot. Its sessions and its distinct ACLs stay in memory.
+ * @param take gets the nodes
+ * @returns the timeouts of the sessions
+ * @throws WireError if it is damaged or incomplete
+ */
+export async function readSnapshot(
+  path: string,
+  take: (path: string, node: StoredNode) => Promise<void>,
+): Promise<StoredState['sessions']> {
+  await using file = new RecordFile(path);
+  await file.read((reader) => validateHeader(reader, 'snapshot'));
+  const sessions = await file.readMap((reader) => reader.int());
+  const acls = (await file.readMap(readAcl)).set(-1, openAcl);
+  const readNode = (reader: JuteReader): StoredNode => ({
+    data: reader.buffer(),
+    acl: acls.get(reader.long()),
+    czxid: Number(reader.long()),
+    mzxid: Number(reader.long()),
+    ctime: Number(reader.long()),
+    mtime: Number(reader.long()),
+    version: reader.int(),
+    creates: reader.int(),
+    aversion: reader.int(),
+    owner: reader.long(),
+    pzxid: Number(reader.long()),
+  });
+  for (;;) {
+    const name = await file.read((reader) => reader.string());
+    if (name === '/') break;
+    // The root has an empty path.
+    await take(name || '/', await file.read(readNode));
   }
-  const sum = adler32(bytes.subarray(0, bytes.length - reader.remaining));
-  if (reader.long() !== sum) throw new WireError('its checksum is wrong');
-  return { sessions, nodes };
+  const sum = file.checksum;
+  if (sum === (await file.read((reader) => reader.long()))) return sessions;
+  throw new WireError('its checksum is wrong');
 }
 
 /** The transactions of a log. One that is cut off ends it, because a crash leaves such a one.
  * @throws WireError if it is damaged */
-export function* readLog(file: string): Generator<JuteReader> {
-  const bytes = bytesOf(file);
+export async function* readLog(path: string): AsyncGenerator<JuteReader> {
+  await using file = new RecordFile(path);
   const [headerBytes, beforeBytes, endMark] = [16, 12, 0x42];
-  if (bytes.length < headerBytes) return;
-  opened(bytes.subarray(0, headerBytes), 'log');
-  for (let at = headerBytes; at + beforeBytes < bytes.length; ) {
-    const end = at + beforeBytes + bytes.readUInt32BE(at + 8);
-    const transaction = bytes.subarray(at + beforeBytes, end);
-    if (transaction.length === 0 || bytes[end] !== endMark) {
-      if (bytes.subarray(end).every((byte) => byte === 0)) return;
+  const header = await file.take(headerBytes);
+  if (header.length < headerBytes) return;
+  validateHeader(readerOf(header), 'log');
+  for (let at = headerBytes; ; ) {
+    const before = await file.take(beforeBytes);
+    if (before.length < beforeBytes) return;
+    const length = before.readUInt32BE(8);
+    if (length > recordBytesMax) throw new WireError(`it is damaged at byte ${at}`);
+    const transaction = await file.take(length);
+    const [mark = 0] = await file.take(1);
+    if (length === 0 || mark !== endMark) {
+      if (mark === 0 && (await file.isRestZeros())) return;
       throw new WireError(`it is damaged at byte ${at}`);
     }
-    if (bytes.readUInt32BE(at + 4) !== adler32(transaction)) {
+    if (before.readUInt32BE(4) !== adler32(transaction)) {
       throw new WireError(`the checksum at byte ${at} is wrong`);
     }
     yield readerOf(transaction);
-    at = end + 1;
+    at += beforeBytes + length + 1;
+  }
+}
+
+/** Reads a file from start to end, with about one record in memory. */
+class RecordFile {
+  readonly #chunks: AsyncIterator<Buffer>;
+  /** The bytes in memory, how many of them were used, and a reader of the others. */
+  #bytes: Buffer = Buffer.alloc(0);
+  #used = 0;
+  #reader: JuteReader | null = null;
+  /** The checksum of all bytes before them. */
+  #checksum = 1;
+
+  constructor(path: string) {
+    if (path.endsWith('.snappy')) throw new WireError('Quorate cannot read Snappy');
+    const raw = fs.createReadStream(path, { highWaterMark: mebibyte });
+    // The iterator reports errors.
+    const stream = path.endsWith('.gz') ? pipeline(raw, createGunzip(), () => {}) : raw;
+    this.#chunks = stream[Symbol.asyncIterator]();
+  }
+
+  /** The Adler-32 of all bytes that were used. */
+  get checksum(): number {
+    return adler32(this.#bytes.subarray(0, this.#used), this.#checksum);
+  }
+
+  /** Reads a record. It has no length, so `parse` runs again if the bytes in memory end in it. */
+  async read<T>(parse: (reader: JuteReader) => T): Promise<T> {
+    for (;;) {
+      this.#reader ??= readerOf(this.#bytes.subarray(this.#used));
+      try {
+        const record = parse(this.#reader);
+        this.#used = this.#bytes.length - this.#reader.remaining;
+        return record;
+      } catch (error) {
+        const unused = this.#bytes.length - this.#used;
+        if (unused < recordBytesMax) await this.#fill(2 * unused + 1);
+        if (this.#bytes.length - this.#used === unused) throw error;
+      }
+    }
+  }
+
+  /** Reads a vector of ids and values. */
+  async readMap<T>(parse: (reader: JuteReader) => T): Promise<Map<LeaseId, T>> {
+    const map = new Map<LeaseId, T>();
+    for (let left = await this.read((reader) => reader.int()); left > 0; left--) {
+      map.set(await this.read((reader) => reader.long()), await this.read(parse));
+    }
+    return map;
+  }
+
+  /** The next bytes; fewer at the end of the file. */
+  async take(count: number): Promise<Buffer> {
+    if (this.#used + count > this.#bytes.length) await this.#fill(count);
+    const bytes = this.#bytes.subarray(this.#used, this.#used + count);
+    this.#used += bytes.length;
+    this.#reader = null;
+    return bytes;
+  }
+
+  async isRestZeros(): Promise<boolean> {
+    const zeros = Buffer.alloc(mebibyte);
+    for (;;) {
+      const bytes = await this.take(zeros.length);
+      if (bytes.length === 0) return true;
+      if (!bytes.equals(zeros.subarray(0, bytes.length))) return false;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#chunks.return?.();
+  }
+
+  /** Reads until `count` unused bytes are in memory, or the file ends. */
+  async #fill(count: number): Promise<void> {
+    const parts = [this.#bytes.subarray(this.#used)];
+    for (let missing = count - this.#bytes.length + this.#used; missing > 0; ) {
+      const { done, value } = await this.#chunks.next().catch((error) => {
+        throw String(error.code).startsWith('Z_') ? new WireError(error.message) : error;
+      });
+      if (done === true) break;
+      parts.push(value);
+      missing -= value.length;
+    }
+    this.#checksum = this.checksum;
+    this.#bytes = Buffer.concat(parts);
+    this.#used = 0;
+    this.#reader = null;
   }
 }
 
@@ -154,19 +254,8 @@ export function adler32(bytes: Uint8Array, before = 1): number {
   return high * 0x1_0000 + low;
 }
 
-function bytesOf(file: string): Buffer {
-  if (file.endsWith('.snappy')) throw new WireError('Quorate cannot read Snappy');
-  const bytes = fs.readFileSync(file);
-  try {
-    return file.endsWith('.gz') ? gunzipSync(bytes) : bytes;
-  } catch (error) {
-    throw new WireError((error as Error).message);
-  }
-}
-
-function opened(bytes: Uint8Array, kind: 'snapshot' | 'log'): JuteReader {
-  const reader = readerOf(bytes);
+function validateHeader(reader: JuteReader, kind: 'snapshot' | 'log'): void {
   const [magic, version] = [reader.int(), reader.int(), reader.long()];
-  if (magic === fileHeader[kind] && version === fileHeader.version) return reader;
+  if (magic === fileHeader[kind] && version === fileHeader.version) return;
   throw new WireError(`it is no ${kind} of ZooKeeper`);
 }

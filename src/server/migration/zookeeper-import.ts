@@ -7,7 +7,6 @@
  */
 
 import { existsSync } from 'node:fs';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
@@ -16,25 +15,24 @@ import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
 import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
-import type { Weight } from '../../machine/state-part.js';
 import { permission } from '../../machine/znodes/acl.js';
 import type { ImportedZnode } from '../../machine/znodes/znode-importing.js';
 import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import { passwordBytes } from '../../machine/znodes/znodes.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
-import { importBounds, validateImportMemory } from './import-memory.js';
+import { ImportRows } from './import-rows.js';
 import {
   filesOf,
   type NumberedFile,
   readLog,
   readSnapshot,
-  type StoredNode,
   type StoredState,
   specialOwner,
   type ZooKeeperSummary,
   zxidsPerEpoch,
 } from './zookeeper-files.js';
+import { type StoredNode, StoredNodes } from './zookeeper-nodes.js';
 import { Replay, readHeader } from './zookeeper-replay.js';
 
 /** Where the files are. */
@@ -49,26 +47,23 @@ export interface ZooKeeperFolders {
 
 const otherServer = 'use the folder of another server';
 
-/** Estimated bytes in V8 of a `StoredNode`, without its path and data. */
-const storedNodeCost = 400;
-
 /** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
 export async function importZooKeeper(
   { folder, logDir = folder, withoutLog = false }: ZooKeeperFolders,
-  bounds = importBounds(),
+  rows = new ImportRows(),
 ): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
   if (!existsSync(folder)) throw refusal(`${folder} does not exist: name ZooKeeper's dataDir`);
   if (!existsSync(logDir)) throw refusal(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
-  const snapshots = reading(folder, () => filesOf(folder, 'snapshot'));
+  const snapshots = await reading(folder, () => filesOf(folder, 'snapshot'));
   if (snapshots.length === 0) throw refusal(`${folder} has no snapshot: name ZooKeeper's dataDir`);
-  const logs = reading(logDir, () => filesOf(logDir, 'log'));
+  const logs = await reading(logDir, () => filesOf(logDir, 'log'));
   if (logs.length === 0 && !withoutLog) {
     const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
     throw refusal(`${logDir} has no log, so the last writes may be missing: ${advice}`);
   }
-  const { state, zxid: from } = newestOf(snapshots);
-  const zxid = await replay(state, from, logs);
-  const machine = reading(folder, () => machineOf(state, zxid, bounds));
+  const { state, zxid: from } = await newestOf(snapshots, rows);
+  const zxid = await replay(state, from, logs, rows);
+  const machine = await reading(folder, () => machineOf(state, zxid, rows));
   const { tree, sessions } = machine.znodes;
   const { count: znodes, ephemerals } = tree.totals;
   const counts = { znodes, ephemerals, sessions: sessions.size };
@@ -76,26 +71,38 @@ export async function importZooKeeper(
 }
 
 /** A server that stops while it writes a snapshot leaves it incomplete. Then an older one counts. */
-function newestOf(snapshots: readonly NumberedFile[]): { state: StoredState; zxid: number } {
-  const faults: unknown[] = [];
+async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows) {
+  const errors: unknown[] = [];
   for (const { file, zxid } of snapshots.toReversed()) {
+    const nodes = new StoredNodes(rows, errors.length);
+    const take = (path: string, node: StoredNode): Promise<void> => {
+      nodes.set(path, node);
+      return rows.drain();
+    };
     try {
-      return { state: reading(file, () => readSnapshot(file)), zxid };
+      const sessions = await reading(file, () => readSnapshot(file, take));
+      return { state: { sessions, nodes }, zxid };
     } catch (error) {
-      faults.push(error);
+      if (error instanceof QuorateError && error.code === 'DISK_FAILED') throw error;
+      errors.push(error);
     }
   }
-  throw faults[0];
+  throw errors[0];
 }
 
 /** Applies all transactions after a zxid. @returns the last zxid */
-async function replay(state: StoredState, from: number, logs: readonly NumberedFile[]) {
+async function replay(
+  state: StoredState,
+  from: number,
+  logs: readonly NumberedFile[],
+  rows: ImportRows,
+): Promise<number> {
   const replaying = new Replay(state);
   let last = from;
   const first = logs.findLastIndex(({ zxid }) => zxid <= from + 1);
   for (const { file } of logs.slice(Math.max(first, 0))) {
-    reading(file, () => {
-      for (const reader of readLog(file)) {
+    await reading(file, async () => {
+      for await (const reader of readLog(file)) {
         const header = readHeader(reader);
         const { zxid } = header;
         if (zxid <= last) continue;
@@ -103,51 +110,42 @@ async function replay(state: StoredState, from: number, logs: readonly NumberedF
         if (zxid !== last + 1 && !beginsEpoch) throw new WireError(lacking(last));
         replaying.apply(header, reader);
         last = zxid;
+        await rows.drain();
       }
     });
-    // Ctrl-C is handled here.
-    await nextTurn();
   }
   // As ZooKeeper does when it starts.
-  for (const { owner } of [...state.nodes.values()]) {
-    const isOrphan = kindOf(owner, state).owner !== 0 && !state.sessions.has(owner);
-    if (isOrphan) replaying.close(owner, last);
+  const orphans = new Set<LeaseId>();
+  for (const [, { owner }] of state.nodes.entries()) {
+    if (kindOf(owner, state).owner !== 0 && !state.sessions.has(owner)) orphans.add(owner);
   }
+  for (const owner of orphans) replaying.close(owner, last);
   return last;
 }
 
-function machineOf(state: StoredState, last: number, bounds: Weight): Machine {
+async function machineOf(state: StoredState, last: number, rows: ImportRows): Promise<Machine> {
   const nowMillis = Date.now();
   const floor = floorAt(nowMillis);
   // Clients may have seen later zxids: an election raises the zxid without a transaction.
   const zxid = numbersBehind(last, floor);
   if (zxid > Number.MAX_SAFE_INTEGER / 2) throw new WireError('its zxid is above 2^52');
-  for (const { mzxid, pzxid } of state.nodes.values()) {
+  // `resetConfig` adds its node if that is missing.
+  let nodes = Number(state.nodes.get(configPath) === undefined);
+  for (const [, { mzxid, pzxid }] of state.nodes.entries()) {
     if (Math.max(mzxid, pzxid) > last) throw new WireError(lacking(last));
+    nodes += 1;
   }
   resetConfig(state, zxid);
-  const importing = new MachineImporting();
+  const importing = new MachineImporting(rows);
   for (const [id, timeoutMillis] of state.sessions) importing.lease(id, timeoutMillis);
   const passwords = new Map([...state.sessions.keys()].map((id) => [id, passwordOf(id)]));
-  const tree = importing.znodes({ zxid, nodes: state.nodes.size }, passwords);
-  const source = memoryOf(state);
-  const left = { heap: bounds.heap - source.heap, total: bounds.total - source.total };
+  const tree = importing.znodes({ zxid, nodes }, passwords);
   for (const node of nodesOf(state)) {
     tree.add(node);
-    validateImportMemory('znodes', importing.memory, left);
+    await rows.drain();
   }
   tree.finish();
   return importing.finish(1, 0, nowMillis, floor);
-}
-
-/** ZooKeeper's state stays in memory while the machine is built. */
-function memoryOf({ nodes }: StoredState): Weight {
-  let [heap, dataBytes] = [0, 0];
-  for (const [path, { data }] of nodes) {
-    heap += storedNodeCost + path.length;
-    dataBytes += data?.length ?? 0;
-  }
-  return { heap, total: heap + dataBytes };
 }
 
 /** Curator would connect to the old servers in this node. ZooKeeper 3.4 does not have it. */
@@ -160,10 +158,7 @@ function resetConfig({ nodes }: StoredState, zxid: number): void {
 }
 
 function* nodesOf(state: StoredState): Generator<ImportedZnode> {
-  const { nodes } = state;
-  // A parent's path is the start of its children's.
-  for (const path of [...nodes.keys()].sort()) {
-    const { acl, data, ...stored } = nodes.get(path) as StoredNode;
+  for (const [path, { acl, data, ...stored }] of state.nodes.entries()) {
     if (acl === undefined) throw new WireError(`the ACL of ${shown(path)} is missing`);
     if ((data?.length ?? 0) > commandBytesMax) {
       throw refusal(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
@@ -207,9 +202,9 @@ function refusal(message: string): QuorateError {
 }
 
 /** Runs `work`, and names the file in its errors. */
-function reading<T>(file: string, work: () => T): T {
+async function reading<T>(file: string, work: () => T | Promise<T>): Promise<T> {
   try {
-    return work();
+    return await work();
   } catch (error) {
     if (error instanceof WireError || error instanceof StateRowError) {
       throw new QuorateError('DAMAGED', `cannot import ${file}: ${error.message}; ${otherServer}`);

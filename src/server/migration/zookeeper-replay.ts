@@ -34,13 +34,10 @@ export function readHeader(reader: JuteReader): TransactionHeader {
 /** See the head of the file. */
 export class Replay {
   readonly #state: StoredState;
-  /** The paths at which each session has had an ephemeral node. */
-  readonly #ephemerals = new Map<LeaseId, Set<string>>();
 
   /** @param state is changed */
   constructor(state: StoredState) {
     this.#state = state;
-    for (const [path, { owner }] of state.nodes) this.#own(owner, path);
   }
 
   /** @param reader is after the header. @throws WireError */
@@ -66,14 +63,12 @@ export class Replay {
         return this.#delete(reader.string(), zxid);
       case opCode.setData:
       case opCode.reconfig: {
-        const [node = {}, data] = [nodes.get(reader.string()), reader.buffer()];
+        const [path, data] = [reader.string(), reader.buffer()];
         const change = { data, version: reader.int(), mzxid: zxid, mtime: header.timeMillis };
-        return void Object.assign(node, change);
+        return nodes.update(path, change);
       }
-      case opCode.setAcl: {
-        const node = nodes.get(reader.string()) ?? {};
-        return void Object.assign(node, { acl: readAcl(reader), aversion: reader.int() });
-      }
+      case opCode.setAcl:
+        return nodes.update(reader.string(), { acl: readAcl(reader), aversion: reader.int() });
       case opCode.multi:
         return this.#multi(header, reader);
       case opCode.check:
@@ -87,10 +82,7 @@ export class Replay {
   /** Ends a session, and deletes its ephemeral nodes. */
   close(session: LeaseId, zxid: number): void {
     this.#state.sessions.delete(session);
-    for (const path of this.#ephemerals.get(session) ?? []) {
-      if (this.#state.nodes.get(path)?.owner === session) this.#delete(path, zxid);
-    }
-    this.#ephemerals.delete(session);
+    for (const path of this.#state.nodes.pathsOf(session)) this.#delete(path, zxid);
   }
 
   #multi(header: TransactionHeader, reader: JuteReader): void {
@@ -109,19 +101,13 @@ export class Replay {
     const ofParent = { creates: reader.int(), pzxid: zxid };
     if (code === opCode.createContainer) owner = specialOwner.container;
     if (code === opCode.createTtl) owner = specialOwner.ttl + BigInt(reader.long());
-    Object.assign(nodes.get(parentOf(path)) ?? {}, ofParent);
+    nodes.update(parentOf(path), ofParent);
     const times = { czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: timeMillis, mtime: timeMillis };
     nodes.set(path, { data, acl, owner, version: 0, aversion: 0, creates: 0, ...times });
-    this.#own(owner, path);
   }
 
   #delete(path: string, zxid: number): void {
     this.#state.nodes.delete(path);
-    Object.assign(this.#state.nodes.get(parentOf(path)) ?? {}, { pzxid: zxid });
-  }
-
-  #own(owner: LeaseId, path: string): void {
-    if (owner === 0) return;
-    this.#ephemerals.set(owner, (this.#ephemerals.get(owner) ?? new Set<string>()).add(path));
+    this.#state.nodes.update(parentOf(path), { pzxid: zxid });
   }
 }

@@ -38,6 +38,7 @@ import { segmentBytesFor } from '../folder/segment-bytes.js';
 import { newHash } from '../folder/snapshots.js';
 import type { EtcdSummary } from '../migration/etcd-file.js';
 import { importEtcd, isEtcdSnapshot } from '../migration/etcd-import.js';
+import { ImportRows } from '../migration/import-rows.js';
 import { type BackupSummary, type Reported, readWhole, summaryOf, wait } from './backup.js';
 import { withTemporaryStore } from './temporary-store.js';
 
@@ -94,11 +95,9 @@ export function restoreBackup(
   words: RestoreWords,
   reported: Reported,
 ): Promise<RestoredCluster> {
-  if (isEtcdSnapshot(file)) {
-    return restoreFrom(() => fromEtcd(file, words, reported), words, reported);
-  }
+  const read = isEtcdSnapshot(file) ? fromEtcd : fromBackup;
   return withTemporaryStore(file, tmpdir(), (store) =>
-    restoreFrom(() => fromBackup(file, words, reported, store), words, reported),
+    restoreFrom(() => read(file, words, reported, store), words, reported),
   );
 }
 
@@ -188,17 +187,18 @@ async function fromBackup(
   return { from, machine, origin, fingerprint: from.sha256, names, replaces, backup: file };
 }
 
-async function fromEtcd(file: string, words: RestoreWords, reported: Reported): Promise<Source> {
+async function fromEtcd(
+  file: string,
+  words: RestoreWords,
+  reported: Reported,
+  store: Store | undefined,
+): Promise<Source> {
   if (words.replaces !== undefined) {
     const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
     throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
   }
-  const { summary: from, machine } = await importEtcd(
-    file,
-    reported,
-    undefined,
-    words.bumpRevision,
-  );
+  const rows = new ImportRows(store);
+  const { summary: from, machine } = await importEtcd(file, reported, rows, words.bumpRevision);
   const origin = `etcd at revision ${from.revision}`;
   return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };
 }

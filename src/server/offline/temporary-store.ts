@@ -1,6 +1,6 @@
 /**
- * A store for the rows of a backup while it is verified, restored or converted, so that this takes
- * bounded memory.
+ * A store for the rows of a backup or an import while it is verified, restored or converted, so
+ * that this takes bounded memory.
  */
 
 import * as fs from 'node:fs';
@@ -25,9 +25,16 @@ export async function withTemporaryStore<T>(
   use: (store: Store | undefined) => Promise<T>,
 ): Promise<T> {
   const bytes = fs.statSync(backup, { throwIfNoEntry: false })?.size ?? 0;
-  if (bytes <= inMemoryBytesMax) return await use(undefined);
+  return bytes <= inMemoryBytesMax ? await use(undefined) : await withStoreIn(parent, use);
+}
+
+/** Like `withTemporaryStore`, for data of any size. */
+export async function withStoreIn<T>(
+  parent: string,
+  use: (store: Store) => Promise<T>,
+): Promise<T> {
   const fail = ({ message }: Error): never => {
-    const advice = `make ${parent} writable, with space for the data of the backup`;
+    const advice = `make ${parent} writable, with space for the data`;
     throw new QuorateError('DISK_FAILED', `no temporary store (${message}): ${advice}`);
   };
   const directory = await fs.promises.mkdtemp(path.join(parent, 'quorate-store-')).catch(fail);
