@@ -18,7 +18,14 @@ import {
   percentEncoded,
   statusCode,
 } from './grpc-status.js';
-import type { Call, ClientPath, MessageReceiver, Method, UnaryMethod } from './methods.js';
+import type {
+  Call,
+  ClientPath,
+  MessageReceiver,
+  Method,
+  ReplyPart,
+  UnaryMethod,
+} from './methods.js';
 import {
   decode,
   type Fields,
@@ -87,8 +94,6 @@ class GrpcCall<R> implements Call<R> {
   #hasStatus = false;
   #isPaused = false;
   #drained: () => void = () => undefined;
-  /** The encoded parts of the coming reply. Protocol Buffers join the lists of such parts. */
-  #parts: Uint8Array[] | null = null;
   /** Called when the client cancels the call before it is answered. */
   #left: () => void = () => undefined;
 
@@ -149,7 +154,10 @@ class GrpcCall<R> implements Call<R> {
   }
 
   send(message: R): void {
-    if (this.isOver) return;
+    if (!this.isOver) this.#sendBytes(this.#framed(message));
+  }
+
+  #sendBytes(parts: readonly Uint8Array[]): void {
     if (!this.#hasHeaders) {
       this.#stream.onDrained(() => {
         this.#regulate();
@@ -157,7 +165,7 @@ class GrpcCall<R> implements Call<R> {
       });
     }
     this.#respond();
-    for (const bytes of this.#framed(message)) this.#stream.send(bytes);
+    for (const bytes of parts) this.#stream.send(bytes);
     if (this.queuedBytes > unreadBytesMax) this.#regulate();
   }
 
@@ -169,22 +177,34 @@ class GrpcCall<R> implements Call<R> {
     this.#stream.end(['grpc-status', '0']);
   }
 
-  addToReply(part: R): void {
-    this.#parts ??= [];
-    this.#parts.push(...this.#writer.encodeParts(this.#response, part as Writable<Fields>));
+  /** Protocol Buffers join the lists of such parts. */
+  encodePart(part: R): ReplyPart {
+    return this.#writer.encodeParts(this.#response, part as Writable<Fields>);
+  }
+
+  beginReply(message: R, partsBytes: number): void {
+    if (this.#maySend(partsBytes)) this.#sendBytes(this.#framed(message, partsBytes));
+  }
+
+  sendPart(part: ReplyPart): void {
+    if (this.#maySend(lengthOf(part))) this.#sendBytes(part);
   }
 
   reply(message: R): void {
     if (this.isOver) return;
     const framed = this.#framed(message);
-    const isLarge = lengthOf(framed) > smallReplyBytesMax;
-    if (isLarge && this.#stream.connectionQueuedBytes > queuedBytesMax) {
-      this.fail({ code: statusCode.resourceExhausted, message: 'too many responses are waiting' });
-      return;
-    }
+    if (!this.#maySend(lengthOf(framed))) return;
     this.#respond();
     for (const bytes of framed) this.#stream.send(bytes);
     this.end();
+  }
+
+  /** Fails the call if it is large, and its client does not read. */
+  #maySend(bytes: number): boolean {
+    if (bytes > smallReplyBytesMax && this.#stream.connectionQueuedBytes > queuedBytesMax) {
+      this.fail({ code: statusCode.resourceExhausted, message: 'too many responses are waiting' });
+    }
+    return !this.isOver;
   }
 
   fail({ code, message, details = {} }: GrpcError): void {
@@ -202,15 +222,15 @@ class GrpcCall<R> implements Call<R> {
     this.#hasHeaders = true;
   }
 
-  /** The prefix, what was added to the reply, and the message. */
-  #framed(message: R): readonly Uint8Array[] {
-    let parts = this.#writer.encodeParts(this.#response, message as Writable<Fields>, prefixBytes);
+  /** The prefix and the message. @param laterBytes the length of parts that follow */
+  #framed(message: R, laterBytes = 0): readonly Uint8Array[] {
+    const parts = this.#writer.encodeParts(
+      this.#response,
+      message as Writable<Fields>,
+      prefixBytes,
+    );
     const first = parts[0] as Uint8Array;
-    if (this.#parts !== null) {
-      const [prefix, rest] = [first.subarray(0, prefixBytes), first.subarray(prefixBytes)];
-      parts = [prefix, ...this.#parts, rest, ...parts.slice(1)];
-    }
-    const length = lengthOf(parts) - prefixBytes;
+    const length = lengthOf(parts) - prefixBytes + laterBytes;
     first[0] = 0;
     for (let i = 1; i < prefixBytes; i++) first[i] = (length >>> (8 * (4 - i))) & 0xff;
     return parts;

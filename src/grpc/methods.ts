@@ -22,6 +22,9 @@ export interface ClientPath {
   readonly rejection?: string | undefined;
 }
 
+/** A result of `Call.encodePart`. */
+export type ReplyPart = readonly Uint8Array[];
+
 /** A call as its method sees it. `R` is the type of its response messages. */
 export interface Call<R> {
   readonly client: ClientPath;
@@ -41,9 +44,12 @@ export interface Call<R> {
   end(): void;
   /** While a call is paused, it receives no messages, and its client must slow down. */
   setPaused(isPaused: boolean): void;
-  /** Adds to one list of the coming reply, so that a large one is encoded in steps. Each part has
-   * only this list, and the message of `reply` has the other fields. */
-  addToReply(part: R): void;
+  /** Encodes a part of a large reply. All its parts have only one field: the same list. */
+  encodePart(part: R): ReplyPart;
+  /** Begins a reply with its other fields. Then call `sendPart` for each part, and `end`.
+   * @param partsBytes the length of all parts */
+  beginReply(message: R, partsBytes: number): void;
+  sendPart(part: ReplyPart): void;
   /** Sends the only message, and ends the call. */
   reply(message: R): void;
   /** Ends the call with an error. */

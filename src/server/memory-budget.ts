@@ -42,7 +42,7 @@ export interface MemoryBudget {
   readonly peerQueue: number;
   /** Each of these: open requests of gRPC, bodies of JSON, etcd's watches. */
   readonly clientBuffers: number;
-  /** One response of etcd's API, which has its length at its beginning. */
+  /** The long responses of etcd's API, between measuring and sending them. */
   readonly response: number;
   /** The buffers and watches of ZooKeeper's clients. */
   readonly zooKeeper: number;

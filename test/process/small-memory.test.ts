@@ -225,6 +225,24 @@ step('the library sends its largest writes', async () => {
   }
 });
 
+step('the longest keys are written, listed and deleted', async () => {
+  const prefix = 'longest/';
+  const keyOf = (n: number): string => prefix.padEnd(keyBytesMax - 4, 'k') + (1000 + n);
+  let written = 0;
+  for (
+    let code = 'ok';
+    code === 'ok' && written < sample(4, 300);
+    written += Number(code === 'ok')
+  ) {
+    code = await codeOf(client.put(keyOf(written), value));
+    assert.ok(code === 'ok' || code === 'STATE_FULL', code);
+  }
+  let listed = 0;
+  for await (const _ of client.rangeAll({ prefix })) listed += 1;
+  assert.equal([listed, (await client.delete({ prefix })).count], [written, written]);
+  await client.compact((await client.put('compacted', '')).revision);
+});
+
 step('the library lists everything', async () => {
   let bytes = 0;
   for await (const pair of client.rangeAll({ prefix: '' })) bytes += pair.value.length;
@@ -240,14 +258,13 @@ step("etcd's clients list everything, also during compactions", async () => {
   const range = (request: Writable<typeof etcd.RangeRequest.fields>) =>
     count('/etcdserverpb.KV/Range', [etcd.RangeRequest, request]);
   const all = await range(everything);
-  assert.ok(all.status === 8 || all.bytes > largeKeys * mebibyte, JSON.stringify(all));
+  assert.ok(all.status === 0 && all.bytes > largeKeys * mebibyte, JSON.stringify(all));
   const sorted = await range({ ...everything, sort_order: 2, sort_target: 4 });
   assert.ok(sorted.status === 8 || sorted.bytes > largeKeys * mebibyte, JSON.stringify(sorted));
   const txn = { success: listOf(128, () => ({ request_range: everything })) };
   assert.is((await count('/etcdserverpb.KV/Txn', [etcd.TxnRequest, txn])).status, 8);
   const json = { key: 'AA==', range_end: 'AA==' };
-  assert.is((await countHttp('/v3/kv/range', json)).status, 429);
-  assert.is((await countHttp('/v3/kv/range', { ...json, limit: 20 })).status, 200);
+  assert.ok((await countHttp('/v3/kv/range', json)).bytes > largeKeys * mebibyte);
   const keys = { ID: lease, keys: true };
   const path = '/etcdserverpb.Lease/LeaseTimeToLive';
   assert.ok((await count(path, [etcd.LeaseTimeToLiveRequest, keys])).bytes > smallKeys * 10);

@@ -47,7 +47,7 @@ export interface EtcdOptions {
   /** Most bytes for all watches of the server, and as much again for the events that wait for the
    * rest of their revision. @default 256 MiB */
   readonly watchMemoryMax?: number;
-  /** Most bytes of keys and values in one response. @default 256 MiB */
+  /** See `responseLimits`. @default 256 MiB */
   readonly responseBytesMax?: number;
   /** Most comparisons, and most operations in each branch, of a transaction. For a nested one,
    * subtract the longest list of each transaction around it. */
@@ -66,10 +66,10 @@ export interface StoreFile {
   shrink(): Promise<StoreError | null>;
 }
 
-/** The limits for a response that is encoded page by page, and for one that is encoded at once,
+/** The limits for the pages that all long ranges keep, and for a response that is encoded at once,
  * bytes. The second is in memory several times, and blocks the server meanwhile. */
 export function responseLimits({ responseBytesMax = 256 * 1024 * 1024 }: EtcdOptions) {
-  return { inPages: responseBytesMax, atOnce: responseBytesMax / 4 };
+  return { kept: responseBytesMax, atOnce: responseBytesMax / 4 };
 }
 
 /** Executes commands and makes response headers for the services. */

@@ -31,7 +31,7 @@ export const etcdErrors = {
   ),
   tooManyBytes: etcd(
     resourceExhausted,
-    'quorate: the response is too large for this server: use a limit, and read the rest after it',
+    'quorate: a response has at most 2 GiB: use a limit, and read the rest after it',
   ),
   tooManyEvents: etcd(
     unavailable,

@@ -1,81 +1,166 @@
 /**
  * Answers ranges that do not fit one read of the store. etcd sends them in one response, however
- * large. Each turn of the event loop reads and encodes one page, so that heartbeats continue.
+ * large, and that begins with its length. So a range is first measured, page by page, and then sent
+ * as fast as its client reads. Pages for which there is no memory in between are read again.
  *
  * Invariant: all pages show the same revision, even if it is compacted meanwhile. Only one response
- * is put together at a time.
+ * is measured at a time.
  */
 
 import { assert } from '../../base/assert.js';
+import type { Timer } from '../../base/clock.js';
+import { lengthOf } from '../../base/join-bytes.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
-import type { Call } from '../../grpc/methods.js';
+import { mebibyte } from '../../base/units.js';
+import type { Call, ReplyPart } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
-import type { RangeOp, RangeResult } from '../../machine/commands/key-commands.js';
+import type { RangeOp } from '../../machine/commands/key-commands.js';
 import { type EtcdContext, responseLimits } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import type { RangeResponse } from './etcd-messages.js';
 import { keyValue } from './key-requests.js';
 
-/** The bytes that a key takes in a response besides its name and value, roughly. */
-const keyBytes = 32;
+type Response = Writable<typeof RangeResponse.fields>;
 
 /** A page is the server's own read, with the limits of a reply. */
 const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0, isHeld: true };
 
+/** Go's client takes no longer message. */
+const responseBytesMax = 2 ** 31 - mebibyte;
+
+/** The next page waits while this many bytes wait for the client. */
+const queuedBytesMax = 512 * 1024;
+
+/** A client has a minute to read its response, and a second more for each MiB. */
+const readMillis = { base: 60_000, perByte: 1000 / mebibyte };
+
+/** An encoded page, and the keys after it; null: it is the last. */
+interface Page {
+  readonly part: ReplyPart;
+  readonly more: boolean;
+  readonly rest: RangeOp | null;
+}
+
 /** A range that is being answered. */
 interface LongRange {
-  readonly call: Call<Writable<typeof RangeResponse.fields>>;
+  readonly call: Call<Response>;
   /** The fields of the response without its keys. */
-  readonly summary: Writable<typeof RangeResponse.fields>;
-  /** The keys that are not read yet, at a fixed revision. */
-  rest: RangeOp;
+  readonly summary: Response;
+  /** The keys that are not measured yet, at a fixed revision, and the length of the others. */
+  unmeasured: RangeOp;
   bytes: number;
+  /** The pages that are not sent yet: first those in memory, then the keys to read again. */
+  readonly kept: Queue<ReplyPart>;
+  unkept: RangeOp | null;
   /** Ends the hold on that revision. */
   readonly release: () => void;
 }
 
-/** See the head of the file. */
+/** The long ranges of one server. */
 export class LongRanges {
   readonly #context: EtcdContext;
-  readonly #ranges = new Queue<LongRange>();
+  readonly #measuring = new Queue<LongRange>();
+  #keptBytes = 0;
 
   constructor(context: EtcdContext) {
     this.#context = context;
   }
 
   /** @param op sorted by key, and with a revision that was read in this turn */
-  answer(op: RangeOp, call: LongRange['call'], summary: LongRange['summary']): void {
+  answer(op: RangeOp, call: Call<Response>, summary: Response): void {
     const release = this.#context.state.keyChanges.hold(op.revision);
-    this.#ranges.push({ call, summary, rest: { ...op, local, page: 'next' }, bytes: 0, release });
-    if (this.#ranges.length === 1) this.#readPage();
+    const unmeasured: RangeOp = { ...op, local, page: 'next' };
+    const pages = { bytes: 0, kept: new Queue<ReplyPart>(), unkept: null };
+    this.#measuring.push({ call, summary, unmeasured, release, ...pages });
+    if (this.#measuring.length === 1) this.#measure();
   }
 
-  #readPage(): void {
-    const range = this.#ranges.at(0) as LongRange;
-    const next = (isDone: boolean): void => {
-      if (isDone) this.#ranges.shift()?.release();
-      if (this.#ranges.length > 0) this.#context.clock.afterTurn(() => this.#readPage());
-    };
-    if (range.call.isOver) return next(true);
-    this.#context.replica.readKeys(range.rest, 'stale', (outcome) => {
-      if (outcome.ok) {
-        assert(outcome.value.result.kind === 'range', 'a range has a result of its kind');
-        add(range, outcome.value.result, responseLimits(this.#context.options).inPages);
-      } else range.call.fail(etcdError(outcome.error));
-      next(range.call.isOver);
+  #measure(): void {
+    const range = this.#measuring.at(0) as LongRange;
+    this.#read(range.call, range.unmeasured, (page) => {
+      if (page !== null) this.#count(range, page.part);
+      if (page?.rest) range.unmeasured = page.rest;
+      else {
+        this.#measuring.shift();
+        if (page === null) this.#forget(range);
+        else this.#send(range, page.more);
+      }
+      if (this.#measuring.length > 0) this.#context.clock.afterTurn(() => this.#measure());
     });
   }
-}
 
-/** Adds a page to the response, and sends it after the last one. */
-function add(range: LongRange, { keys, more }: RangeResult, responseBytesMax: number): void {
-  const { call, summary } = range;
-  for (const { key, value } of keys) range.bytes += key.length + value.length + keyBytes;
-  if (range.bytes > responseBytesMax) return call.fail(etcdErrors.tooManyBytes);
-  call.addToReply({ kvs: keys.map(keyValue) });
-  const rest = more ? restOf(range.rest, keys) : null;
-  if (rest === null) call.reply({ ...summary, more });
-  else range.rest = rest;
+  /** Adds a page to the length of the response, and keeps it if there is memory. */
+  #count(range: LongRange, part: ReplyPart): void {
+    const bytes = lengthOf(part);
+    range.bytes += bytes;
+    if (range.bytes > responseBytesMax) return range.call.fail(etcdErrors.tooManyBytes);
+    const fits = this.#keptBytes + bytes <= responseLimits(this.#context.options).kept;
+    if (fits && range.unkept === null) {
+      range.kept.push(part);
+      this.#keptBytes += bytes;
+    } else range.unkept ??= range.unmeasured;
+  }
+
+  #send(range: LongRange, more: boolean): void {
+    const { clock } = this.#context;
+    const { call, kept, bytes } = range;
+    let isPaused = false;
+    const resume = (): void => {
+      if (isPaused) clock.afterTurn(next);
+      isPaused = false;
+    };
+    const late: Timer = clock.after(readMillis.base + bytes * readMillis.perByte, () => {
+      call.fail(etcdErrors.notRead);
+      resume();
+    });
+    const send = (part: ReplyPart): void => {
+      call.sendPart(part);
+      if (kept.length === 0 && range.unkept === null) call.end();
+      clock.afterTurn(next);
+    };
+    const next = (): void => {
+      if (call.isOver) {
+        late.cancel();
+        this.#forget(range);
+      } else if (call.queuedBytes >= queuedBytesMax) isPaused = true;
+      else if (kept.length > 0) send(this.#takeKept(range));
+      else {
+        this.#read(call, range.unkept as RangeOp, (page) => {
+          range.unkept = page?.rest ?? null;
+          send(page?.part ?? []);
+        });
+      }
+    };
+    call.onDrained(resume);
+    call.onCancelled(resume);
+    call.beginReply({ ...range.summary, more }, bytes);
+    next();
+  }
+
+  /** Reads the first page of some keys. @param done gets null if the call is over */
+  #read(call: Call<Response>, op: RangeOp, done: (page: Page | null) => void): void {
+    if (call.isOver) return done(null);
+    this.#context.replica.readKeys(op, 'stale', (outcome) => {
+      if (!outcome.ok) call.fail(etcdError(outcome.error));
+      if (!outcome.ok || call.isOver) return done(null);
+      const { result } = outcome.value;
+      assert(result.kind === 'range', 'a range has a result of its kind');
+      const { keys, more } = result;
+      const part = call.encodePart({ kvs: keys.map(keyValue) });
+      done({ part, more, rest: more ? restOf(op, keys) : null });
+    });
+  }
+
+  #takeKept({ kept }: LongRange): ReplyPart {
+    const part = kept.shift() as ReplyPart;
+    this.#keptBytes -= lengthOf(part);
+    return part;
+  }
+
+  #forget(range: LongRange): void {
+    while (range.kept.length > 0) this.#takeKept(range);
+    range.release();
+  }
 }

@@ -114,7 +114,6 @@ export class GrpcFront implements Front {
       apis: () => this.apis,
       methodAt,
       bodyBytesMax: 2 * messageBytesMax,
-      partsBytesMax: 2 * this.#memory.limit,
       bodies: { bytesLeft: this.#memory.limit },
       hostNames: deps.hostNames,
       hostWhitelist: deps.hostWhitelist ?? [],

@@ -10,7 +10,14 @@
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
-import type { Call, ClientPath, MessageReceiver, Method, Service } from '../../grpc/methods.js';
+import type {
+  Call,
+  ClientPath,
+  MessageReceiver,
+  Method,
+  ReplyPart,
+  Service,
+} from '../../grpc/methods.js';
 import type { Fields, MessageOf, MessageType } from '../../grpc/protobuf.js';
 import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
 import { type Gate, Pass, type Protocol, type Writer } from '../base/gate.js';
@@ -306,8 +313,17 @@ class GuardedCall implements Call<never> {
     if (this.#checked === this.#auth || this.#mayAnswer()) this.#call.send(message);
   }
 
-  addToReply(part: never): void {
-    this.#call.addToReply(part);
+  encodePart(part: never): ReplyPart {
+    return this.#call.encodePart(part);
+  }
+
+  beginReply(message: never, partsBytes: number): void {
+    if (this.#mayAnswer()) this.#call.beginReply(message, partsBytes);
+  }
+
+  /** All parts show the state from before `beginReply`. */
+  sendPart(part: ReplyPart): void {
+    this.#call.sendPart(part);
   }
 
   reply(message: never): void {

@@ -7,7 +7,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { errorName, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import type { Call, ClientPath, Method } from '../../grpc/methods.js';
+import type { Call, ClientPath, Method, ReplyPart } from '../../grpc/methods.js';
 import { ProtobufError } from '../../grpc/protobuf.js';
 import { type HostRules, validateHost } from '../base/foreign-page.js';
 import type { Api } from './api.js';
@@ -45,8 +45,6 @@ export interface JsonGatewayDeps extends HostRules {
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest body of a request, bytes. */
   readonly bodyBytesMax: number;
-  /** Most bytes of an answer that is put together from parts. */
-  readonly partsBytesMax: number;
   /** The memory that is left for all bodies that are not complete yet. */
   readonly bodies: { bytesLeft: number };
 }
@@ -96,7 +94,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   request.socket.setTimeout(0);
   const bytesAs = query.has('text') ? 'utf8' : 'base64';
   const style = { bytesAs, isStrict: api.isStrict } as const;
-  const call = new JsonCall(exchange, method, style, deps.partsBytesMax);
+  const call = new JsonCall(exchange, method, style);
   try {
     const requests = jsonValues(body || '{}').map((json) => fromJson(method.request, json, style));
     serve(method, requests as never[], call);
@@ -172,23 +170,15 @@ class JsonCall implements Call<never> {
   readonly #style: JsonStyle;
   #left: () => void = () => undefined;
   readonly #socket: Socket;
-  /** The beginning of the coming reply: one open list, in parts. */
-  readonly #parts: Buffer[] = [];
-  #partsBytes = 0;
-  readonly #partsBytesMax: number;
+  /** What a reply in parts lacks to be complete. */
+  #closing: '' | '}\n' | ']}\n' = '';
   /** See `deliver`. The next one is the last. */
   #steps: (() => void)[] = [];
   #isPaused = false;
   /** Counts the end of the call; null: that is done. */
   #counted: ((code: number) => void) | null;
 
-  constructor(
-    { request, response, client }: Exchange,
-    method: Method,
-    style: JsonStyle,
-    partsBytesMax: number,
-  ) {
-    this.#partsBytesMax = partsBytesMax;
+  constructor({ request, response, client }: Exchange, method: Method, style: JsonStyle) {
     this.client = client;
     this.token = request.headers.authorization;
     this.#response = response;
@@ -210,7 +200,7 @@ class JsonCall implements Call<never> {
   }
 
   get isOver(): boolean {
-    return this.#response.writableEnded || this.#socket.destroyed;
+    return this.#response.writableEnded || this.#response.destroyed || this.#socket.destroyed;
   }
 
   get queuedBytes(): number {
@@ -246,40 +236,47 @@ class JsonCall implements Call<never> {
   end(): void {
     if (this.isOver) return;
     this.#counted?.(statusCode.ok);
-    this.#response.end();
+    this.#response.end(this.#closing);
   }
 
-  addToReply(part: never): void {
+  /** Returns the beginning of the list, and its items. */
+  encodePart(part: never): ReplyPart {
     const text = this.#text(part);
-    if (text === null || text === '{}') return;
+    if (text === null || text === '{}') return [];
     // The text is `{"name":[…]}`.
-    const open = text.slice(0, -2);
-    const next = Buffer.from(
-      this.#parts.length === 0 ? open : `,${open.slice(open.indexOf('[') + 1)}`,
-    );
-    this.#parts.push(next);
-    this.#partsBytes += next.length;
-    if (this.#partsBytes > this.#partsBytesMax) this.fail(tooLarge);
+    const items = text.indexOf('[') + 1;
+    return [Buffer.from(`,${text.slice(1, items)}`), Buffer.from(text.slice(items, -2))];
+  }
+
+  /** @param message has at least one field */
+  beginReply(message: never): void {
+    const text = this.#text(message);
+    if (text === null) return;
+    this.#response.writeHead(200, jsonType).write(text.slice(0, -1));
+    this.#closing = '}\n';
+  }
+
+  sendPart([opening, items]: ReplyPart): void {
+    if (items === undefined || this.isOver) return;
+    this.#response.write(this.#closing === '}\n' ? opening : ',');
+    this.#response.write(items);
+    this.#closing = ']}\n';
   }
 
   reply(message: never): void {
     const text = this.#text(message);
     if (text === null) return;
-    const afterList = text === '{}' ? ']}' : `],${text.slice(1)}`;
-    const last = Buffer.from(`${this.#parts.length === 0 ? text : afterList}\n`);
-    this.#response.writeHead(200, {
-      ...jsonType,
-      'content-length': this.#partsBytes + last.length,
-    });
-    for (const part of this.#parts) this.#response.write(part);
+    const body = Buffer.from(`${text}\n`);
+    this.#response.writeHead(200, { ...jsonType, 'content-length': body.length });
     this.#counted?.(statusCode.ok);
-    this.#response.end(last);
+    this.#response.end(body);
   }
 
   fail(error: GrpcError): void {
     if (this.isOver) return;
     this.#counted?.(error.code);
     if (!this.#response.headersSent) sendError(this.#response, error);
+    else if (this.#closing !== '') this.#response.destroy();
     else this.#response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
   }
 
