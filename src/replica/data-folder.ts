@@ -41,7 +41,7 @@ export interface DataFolder {
   ): void;
   /**
    * Starts to receive a snapshot from another server, or continues with the same one (by its
-   * SHA-256), even after a restart. Drops a different unfinished one.
+   * id), even after a restart. Drops a different unfinished one.
    */
   openIncoming(
     offer: SnapshotOffer,

@@ -536,7 +536,7 @@ export class Member {
       driver: this.#driver,
       core: this.core,
       policy: () => this.policy.policy,
-      snapshotBytes: (id) => this.snapshots.progressOf(id),
+      snapshotBytes: (id) => this.snapshots.snapshotSenders.snapshotBytes(id),
       tombstones: () => this.machine.tombstones(),
     });
   }

@@ -1,6 +1,6 @@
 /**
- * A large state on three servers: what appends feel while all of them write a snapshot of it, and
- * how soon the leader serves again after `kill -9`, with that snapshot and as much log to read. One
+ * A large state on three servers: what appends feel while each of them sends a backup of it, and
+ * how soon the leader serves again after `kill -9`, with that state and as much log to read. One
  * follower is dead by then: so the leader keeps its log, and nobody can take its place.
  */
 
@@ -21,7 +21,7 @@ const transactionsAtOnce = 8;
 /** Enough that a leader never lets go of what the dead follower lacks, bytes. */
 const catchUpBytes = 1e12;
 
-/** Writing a snapshot, or starting with one, milliseconds. */
+/** Sending a snapshot, or starting with its state, milliseconds. */
 const snapshotMillisMax = 120_000;
 
 /** Before each measured time. */
@@ -32,7 +32,7 @@ export interface SnapshotFound {
   readonly fileBytes: number;
   /** Appends before, during and after the snapshots. */
   readonly appends: readonly [LoadResult, LoadResult, LoadResult];
-  /** How long each server wrote, milliseconds. */
+  /** How long each server sent, milliseconds. */
   readonly millis: readonly number[];
   /** Elections since the first measured append. */
   readonly elections: number;
@@ -63,8 +63,6 @@ export async function measureSnapshot(
   await fillKeys(client, stateBytes);
   reporter.say('the state is there');
   const snapshots = await Snapshots.of(servers);
-  // Whatever snapshot the load has made due is behind us then.
-  await snapshots.write();
   const leader = await servers.leader();
   const load = new LoadProcess();
   const order = orderOf(leader, seconds);
@@ -74,29 +72,31 @@ export async function measureSnapshot(
       lines.slice(from[at]).filter(({ msg }) => msg === event),
     );
   const before = await load.measure(order, () => {});
-  let written: Promise<void> | null = null;
+  let sending: Promise<readonly Sent[]> | undefined;
   const during = await load.measure(order, () => {
-    written ??= snapshots.write();
+    sending ??= snapshots.fetch();
   });
-  const ended = since('snapshot written').length;
-  reporter.say(`${ended} of 3 snapshots were written before the measured time had ended`);
-  await written;
-  const made = since('snapshot written').slice(0, 3);
+  const sent = (await sending) ?? [];
   const after = await load.measure(order, () => {});
   load.end();
   const elections = since('leader elected').length;
   const restart = await measureRestart(servers, leader, stateBytes);
   await servers.stopAll();
   return {
-    fileBytes: Number(made[0]?.['fileBytes']),
+    fileBytes: sent[0]?.bytes ?? 0,
     appends: [before, during, after],
-    millis: made.map(({ millis }) => Number(millis)),
+    millis: sent.map(({ millis }) => millis),
     elections,
     restart,
   };
 }
 
-/** Has each server write a snapshot, as a backup does that begins. */
+interface Sent {
+  readonly bytes: number;
+  readonly millis: number;
+}
+
+/** Takes a backup from each server, and drops it. */
 class Snapshots {
   readonly #clients: readonly Client[];
 
@@ -110,8 +110,15 @@ class Snapshots {
     return new Snapshots(await Promise.all(servers.all.map(one)));
   }
 
-  async write(): Promise<void> {
-    await Promise.all(this.#clients.map((client) => client.backup({ consistency: 'stale' })));
+  fetch(): Promise<readonly Sent[]> {
+    const one = async (client: Client): Promise<Sent> => {
+      const begunAt = performance.now();
+      const { parts } = await client.backup({ consistency: 'stale' });
+      let bytes = 0;
+      for await (const part of parts) if (part.type === 'piece') bytes += part.bytes.length;
+      return { bytes, millis: performance.now() - begunAt };
+    };
+    return Promise.all(this.#clients.map(one));
   }
 }
 

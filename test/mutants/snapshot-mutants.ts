@@ -6,7 +6,7 @@ import type { Mutant } from './mutant.js';
 
 const machineTest = 'machine/snapshot.test.ts';
 const filesTest = 'storage/snapshot-files.test.ts';
-const replicaTest = 'replica/snapshotter.test.ts';
+const replicaTest = 'replica/restore.test.ts';
 const goesOn = 'a machine restored while the frozen one went on';
 
 /** Rules of snapshots, each broken. */
@@ -60,8 +60,8 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'snapshot-named-before-its-sync',
     traps: [41],
     file: 'src/storage/snapshots/snapshot-writer.ts',
-    from: '        (next) => this.#file.sync(next),\n',
-    to: '',
+    from: ', (next) => file.sync(next)]',
+    to: ']',
     killer: { file: filesTest, test: 'a crash at every operation' },
     why: 'a power cut leaves zeros under the name of a snapshot',
   },
@@ -72,7 +72,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: '    else disk.syncDirectory(directory, done);\n',
     to: '    else done(null);\n',
     killer: { file: filesTest, test: 'a crash at every operation' },
-    why: 'older snapshots are removed before the newer one is there',
+    why: 'a restored directory has no snapshot after a power cut',
   },
   {
     name: 'snapshot-hash-unchecked',
@@ -93,15 +93,6 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'rotten rows get into a machine in the making',
   },
   {
-    name: 'damaged-snapshot-ends-the-search',
-    traps: [40],
-    file: 'src/storage/snapshots/snapshot-files.ts',
-    from: '      this.#tryNext(older, admit, done);\n',
-    to: '      done(null);\n',
-    killer: { file: filesTest, test: 'every turned bit' },
-    why: 'the older snapshot is kept for nothing',
-  },
-  {
     name: 'snapshot-of-another-term',
     traps: [12],
     file: 'src/replica/consensus/restore.ts',
@@ -120,15 +111,6 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'after a rescue the state of the old cluster comes back',
   },
   {
-    name: 'snapshot-ahead-of-the-log',
-    traps: [38],
-    file: 'src/replica/snapshot/snapshotter.ts',
-    from: '    work.isWaiting = core.status().persisted < work.index;\n',
-    to: '    work.isWaiting = core.status().persisted < 0;\n',
-    killer: { file: replicaTest, test: 'waits for the own disk' },
-    why: 'after a power cut a server knows more than its log',
-  },
-  {
     name: 'checkpoint-ahead-of-the-log',
     traps: [38],
     file: 'src/replica/checkpoints/checkpointer.ts',
@@ -136,14 +118,5 @@ export const snapshotMutants: readonly Mutant[] = [
     to: 'core.status().persisted < 0;',
     killer: { file: 'replica/checkpointer.test.ts', test: 'never ahead of the durable log' },
     why: 'after a power cut the store knows more than the log',
-  },
-  {
-    name: 'snapshots-side-by-side',
-    traps: [],
-    file: 'src/replica/snapshot/snapshotter.ts',
-    from: 'this.#requests.length > 0 && this.#work === null &&',
-    to: 'this.#requests.length > 0 &&',
-    killer: { file: replicaTest, test: 'only one is under way' },
-    why: 'two writers of one name',
   },
 ];

@@ -9,7 +9,7 @@ import type { Outcome } from '../../src/replica/api.js';
 import { Backups, type BackupsDeps } from '../../src/replica/snapshot/backups.js';
 import { decodeTransfer } from '../../src/wire/peer/transfer-codec.js';
 import {
-  isAllThere,
+  isLastPart,
   placeBehind,
   type TransferPlace,
 } from '../../src/wire/peer/transfer-position.js';
@@ -19,6 +19,7 @@ import { HandClock } from './hand-clock.js';
 import { Source } from './transfer-world.js';
 
 const last = 100;
+const beginning: TransferPlace = { entriesAfter: 0, fileOffset: 0 };
 
 /** A server that makes backups of a log in memory. */
 class Stage {
@@ -26,11 +27,6 @@ class Stage {
   readonly source = new Source(last, 'state');
   readonly backups: Backups;
   hasSpace = true;
-  /** Told by the snapshotter. */
-  fault: string | null = null;
-  /** Snapshots that are not written yet. */
-  writing: (() => void)[] = [];
-  isSlow = false;
 
   constructor() {
     const { clock, source } = this;
@@ -40,27 +36,8 @@ class Stage {
       hasSpace: () => this.hasSpace,
       machine: source,
       store: source.store(clock),
-      snapshotter: {
-        want: (done) => {
-          const written = (): void => done(this.fault);
-          if (this.isSlow) this.writing.push(written);
-          else clock.afterTurn(written);
-        },
-      },
-      snapshots: {
-        openNewest: (done) => {
-          source.openFiles += 1;
-          const { header, file, sha256 } = source;
-          const close = (): void => {
-            source.openFiles -= 1;
-          };
-          const read = (position: number, into: Uint8Array, then: (e: null, n: number) => void) => {
-            into.set(file.subarray(position, position + into.length));
-            clock.afterTurn(() => then(null, Math.min(into.length, file.length - position)));
-          };
-          done(null, { header, fileBytes: file.length, sha256, read, close });
-        },
-      },
+      encodeState: () => source.encodeState(),
+      persistedIndex: () => source.persisted,
     };
     this.backups = new Backups(deps);
   }
@@ -96,11 +73,10 @@ test('entries with records arrive, then the file, and each frame may be asked fo
   assert.ok(stage.backups.isHolding);
   // Trimmed after the snapshot, which still has them.
   source.recorded.clear();
-  const goal = { index: last, fileBytes: source.file.length };
   const entries: number[] = [];
   let bytes = 0;
-  let place: TransferPlace = { entriesAfter: 0, fileOffset: 0 };
-  while (!isAllThere(place, goal)) {
+  let place: TransferPlace = beginning;
+  for (let isEnded = false; !isEnded; ) {
     const once = stage.ask(7, place);
     const again = stage.ask(7, place);
     assert.equal(once, again);
@@ -109,29 +85,27 @@ test('entries with records arrive, then the file, and each frame may be asked fo
     if (part.type !== 'entries' && part.type !== 'piece') throw new Error(part.type);
     if (part.type === 'entries') entries.push(...part.entries.map(({ index }) => index));
     else bytes += part.bytes.length;
-    const next = placeBehind(part, place, goal);
+    const next = placeBehind(part, place, last);
     assert.ok(next !== null);
     place = next as TransferPlace;
+    isEnded = isLastPart(part);
   }
   assert.is(entries.length, last - base.index);
   assert.is(bytes, source.file.length);
-  assert.is(code(stage.ask(7, place)), 'BAD_REQUEST');
+  assert.is(code(stage.ask(7, { ...place, fileOffset: 0 })), 'BAD_REQUEST');
+  assert.is(code(stage.ask(7, place)), 'ok');
   stage.pass(6000);
   assert.not.ok(stage.backups.isHolding, 'the client has all of it');
-  assert.is(source.openFiles, 0);
+  assert.is(source.openViews, 0);
 });
 
-test('a client that waits for a large snapshot is told so in time, and has it later', () => {
+test('a client is told to wait while the log lacks entries of the snapshot', () => {
   const stage = new Stage();
-  stage.isSlow = true;
-  let reported: Outcome<Uint8Array> | null = null;
-  stage.backups.ask({ backup: 1, after: null }, (outcome) => {
-    reported = outcome;
-  });
-  stage.pass(400);
-  assert.is(code(reported), 'OVERLOADED');
-  for (const written of stage.writing) written();
-  assert.is(code(stage.ask(1, null)), 'ok');
+  stage.source.persisted = last - 1;
+  stage.ask(1, null);
+  assert.is(code(stage.ask(1, beginning)), 'OVERLOADED');
+  stage.source.persisted = last;
+  assert.is(code(stage.ask(1, beginning)), 'ok');
 });
 
 test('a client that is gone holds nothing for long; what it left cannot be gone on with', () => {
@@ -141,28 +115,31 @@ test('a client that is gone holds nothing for long; what it left cannot be gone 
   assert.ok(stage.backups.isHolding);
   stage.pass(2000);
   assert.not.ok(stage.backups.isHolding);
-  assert.is(stage.source.openFiles, 0);
-  assert.is(code(stage.ask(1, { entriesAfter: 0, fileOffset: 0 })), 'NOT_FOUND');
+  assert.is(stage.source.openViews, 0);
+  assert.is(code(stage.ask(1, beginning)), 'NOT_FOUND');
 });
 
-test('a full disk makes none, and ends those under way', () => {
+test('a disk that becomes full ends the backups in progress, and a full one can be backed up', () => {
   const stage = new Stage();
   stage.ask(1, null);
   stage.hasSpace = false;
-  assert.is(code(stage.ask(2, null)), 'DISK_FAILED');
   stage.pass(10);
   assert.not.ok(stage.backups.isHolding);
+  assert.is(code(stage.ask(2, null)), 'ok');
+  stage.pass(1000);
+  assert.is(code(stage.ask(2, beginning)), 'ok');
 });
 
-test('a snapshot that cannot be written is an error, and there are so many at once', () => {
+test('a damaged store ends its backup, and there are so many at once', () => {
   const stage = new Stage();
-  stage.fault = 'EIO';
-  assert.is(code(stage.ask(1, null)), 'DISK_FAILED');
-  stage.fault = null;
+  stage.source.isStoreDamaged = true;
+  stage.ask(1, null);
+  assert.is(code(stage.ask(1, { entriesAfter: last, fileOffset: 0 })), 'NOT_FOUND');
+  assert.not.ok(stage.backups.isHolding);
   for (let backup = 1; backup <= 4; backup++) assert.is(code(stage.ask(backup, null)), 'ok');
   assert.is(code(stage.ask(5, null)), 'BAD_REQUEST');
-  stage.backups.stop({ code: 'STOPPING', message: 'the server is stopping' });
-  assert.is(stage.source.openFiles, 0);
+  stage.backups.stop();
+  assert.is(stage.source.openViews, 0);
 });
 
 test.run();

@@ -17,8 +17,9 @@ import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
 import { stateHash } from '../machine/state-hash.js';
 import { MemoryStore } from '../sim/memory-store.js';
-import { base } from '../storage/wal-fixture.js';
-import { ServerRun } from './snapshot-life.js';
+import { base, EventLog } from '../storage/wal-fixture.js';
+import { HandClock } from './hand-clock.js';
+import { applyPuts } from './puts.js';
 
 class FailingStore extends MemoryStore {
   error: StoreError | null = null;
@@ -42,7 +43,7 @@ class Bench {
   readonly store = new GuardedStore(this.engine);
   readonly rows = new Rows(this.store);
   readonly machine = new Machine(base, MachineParts.of(base, this.rows));
-  readonly run = new ServerRun(Number.POSITIVE_INFINITY, undefined, this.machine);
+  readonly clock = new HandClock();
   readonly shortages: (string | null)[] = [];
   persisted = Number.POSITIVE_INFINITY;
   readonly checkpointer = new Checkpointer(
@@ -53,8 +54,8 @@ class Bench {
       store: this.store,
       core: { status: () => ({ persisted: this.persisted }) as CoreStatus },
       wal: { reportShortage: (error) => this.shortages.push(error?.code ?? null) },
-      clock: this.run.clock,
-      log: this.run.fixture.log,
+      clock: this.clock,
+      log: new EventLog(),
       isBetweenEntries: () => true,
       written: () => {},
       fatal: assert.unreachable,
@@ -63,9 +64,9 @@ class Bench {
 
   /** Applies so many entries. @returns how many the store has afterwards */
   apply(count: number): number {
-    this.run.apply(count);
+    applyPuts(this.machine, count);
     this.checkpointer.poll();
-    this.run.clock.settle();
+    this.clock.settle();
     return this.stored;
   }
 
@@ -100,7 +101,7 @@ test('an idle server writes one checkpoint, and a server that stops a last one',
   const bench = new Bench();
   bench.apply(1);
   for (let i = 0; i < 3; i++) {
-    bench.run.clock.pass(10_000);
+    bench.clock.pass(10_000);
     assert.is(bench.apply(0), 1);
   }
   assert.is(bench.engine.writes, 1);
@@ -109,7 +110,7 @@ test('an idle server writes one checkpoint, and a server that stops a last one',
   bench.checkpointer.close(() => {
     storedAtClose = bench.stored;
   });
-  bench.run.clock.settle();
+  bench.clock.settle();
   assert.is(storedAtClose, 2);
 });
 
@@ -122,7 +123,7 @@ test('on a full disk the batch is repeated, and unwritten rows have a limit', ()
   bench.rows.put('y2', new Uint8Array(100_000));
   assert.not(bench.checkpointer.hasRoom);
   bench.engine.error = null;
-  bench.run.clock.pass(2000);
+  bench.clock.pass(2000);
   assert.is(bench.apply(0), 10);
   assert.equal(bench.shortages, ['ENOSPC', null]);
   assert.ok(bench.checkpointer.hasRoom);
@@ -142,7 +143,7 @@ test('damage is reported once, whoever reads, and nothing is written afterwards'
   const bench = new Bench();
   const reasons: string[] = [];
   bench.store.onDamage = (reason) => reasons.push(reason);
-  bench.run.apply(10);
+  applyPuts(bench.machine, 10);
   bench.engine.isRotten = true;
   assert.throws(() => bench.store.get('k'));
   bench.engine.isRotten = false;

@@ -98,7 +98,7 @@ class Stage {
     const { hardState } = this;
     const parts = { hardState, origin: base, base: from, termRuns: [], configurations: [] };
     const recovered = { ...parts, lastIndex: from.index, tail: [], tornBytes: 0 };
-    const snapshots = { newest: { index: 0, fileBytes: 0 } } as unknown as SnapshotStore;
+    const snapshots = {} as SnapshotStore;
     const rows = new GuardedStore(new MemoryStore());
     const machine = new Machine(from, MachineParts.of(from, new Rows(rows)));
     return { store, recovered, snapshots, state: { machine, store: rows } };
@@ -117,11 +117,12 @@ class Stage {
 
   /** A peer delivers the snapshot, whole. */
   deliver(peer: string, transfer = 7): void {
-    const { header, file, sha256, index, entries } = this.source;
+    const { header, file, index, entries } = this.source;
     const messages: readonly TransferMessage[] = [
-      { type: 'offer', transfer, header, fileBytes: file.length, sha256 },
+      { type: 'offer', transfer, header, id: 1, estimatedBytes: file.length },
       { type: 'entries', transfer, after: 3, upTo: index, entries: [...entries.values()] },
       { type: 'piece', transfer, offset: 0, bytes: file },
+      { type: 'piece', transfer, offset: file.length, bytes: new Uint8Array() },
     ];
     for (const message of messages) {
       this.member.frames(peer, 'snapshot', [encodeTransfer(message)]);
@@ -239,8 +240,8 @@ test('trap 10: a voter that only the outgoing half names takes a snapshot', () =
 test('a snapshot of another cluster is refused', () => {
   const stage = new Stage();
   stage.heartbeat(1, 4);
-  const { header, file, sha256 } = stage.source;
-  const offer = { type: 'offer' as const, transfer: 7, fileBytes: file.length, sha256 };
+  const { header, file } = stage.source;
+  const offer = { type: 'offer' as const, transfer: 7, id: 1, estimatedBytes: file.length };
   const unknownPeer = { ...header, clusterId: 'cluster-2' };
   stage.member.frames('p1', 'snapshot', [encodeTransfer({ ...offer, header: unknownPeer })]);
   stage.settle();

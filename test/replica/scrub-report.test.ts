@@ -32,9 +32,8 @@ class Stage {
       stop: () => {},
     };
     const { log } = this;
-    const wantSnapshot = (): number => this.done.push('snapshot');
-    const validateSnapshot = (): number => this.done.push('judge');
-    this.alarm = new ScrubReport({ log, scrub, wantSnapshot, validateSnapshot });
+    const wantCheckpoint = (): number => this.done.push('checkpoint');
+    this.alarm = new ScrubReport({ log, scrub, wantCheckpoint });
     this.alarm.start();
   }
 }
@@ -47,13 +46,13 @@ test('damage is told once, with its place, and shown until a round finds it no m
     String(alarm.line),
     /000002\.wal is damaged at byte 1024, entries 7 … 9; .*repairs itself/,
   );
-  assert.equal(done, ['snapshot']);
+  assert.equal(done, ['checkpoint']);
   assert.ok(alarm.isUnfitToLead);
   listener?.roundEnded();
   listener?.found(finding);
   listener?.roundEnded();
   assert.is(log.lines.filter(({ event }) => event === 'damage found on the disk').length, 1);
-  assert.equal(done, ['snapshot', 'snapshot']);
+  assert.equal(done, ['checkpoint', 'checkpoint']);
   assert.ok(alarm.line !== null);
   assert.ok(alarm.isUnfitToLead, 'as long as it is there');
   assert.is(alarm.places, 1, 'found twice it is one place');
@@ -86,13 +85,6 @@ test('damage that is met while a snapshot is sent counts as what is found by scr
   assert.is(log.lines.filter(({ event }) => event === 'damage found on the disk').length, 1);
   alarm.met('log', 70, { code: 'EIO', message: 'read 1.wal: EIO' });
   assert.is(alarm.places, 2);
-});
-
-test('of a damaged snapshot another one is made, if it is the newest', () => {
-  const { alarm, listener, done } = new Stage();
-  listener?.found({ ...finding, kind: 'snapshot', entries: null });
-  assert.not(alarm.isUnfitToLead);
-  assert.equal(done, ['judge']);
 });
 
 test.run();

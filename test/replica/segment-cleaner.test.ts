@@ -15,7 +15,6 @@ import { segmentPath } from '../../src/storage/segments/segment-files.js';
 import { text } from '../machine/fixtures.js';
 import { sample } from '../soak.js';
 import type { Fate } from '../storage/memory-disk.js';
-import { newHash } from '../storage/snapshot-fixture.js';
 import { checksum } from '../storage/wal-fixture.js';
 import { CleanerStage, putOf, segmentBytesMax } from './cleaner-stage.js';
 
@@ -145,7 +144,7 @@ test('the scrubber finds the lost header of the only batch in a copy', () => {
   const found: string[] = [];
   const scrub = (): void => {
     const pace = { bytesPerSecond: 1e12 };
-    const scrubber = new Scrubber('data', pace, { disk, clock, checksum, newHash });
+    const scrubber = new Scrubber('data', pace, { disk, clock, checksum });
     scrubber.start({ found: ({ kind }) => found.push(kind), roundEnded: () => {} });
     clock.fire();
     stage.wal.settle();

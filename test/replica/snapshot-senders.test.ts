@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { Index } from '../../src/raft/types.js';
 import type { TransferPlace } from '../../src/wire/peer/transfer-position.js';
 import { base } from '../storage/wal-fixture.js';
-import { Folder, type Follower, Source, TransferWorld } from './transfer-world.js';
+import { Folder, type Follower, frameBytes, Source, TransferWorld } from './transfer-world.js';
 
 const last = 100;
 const all: readonly Index[] = Array.from(
@@ -19,6 +19,7 @@ const all: readonly Index[] = Array.from(
 function assertWhole({ folder, arrived }: Follower, entries: readonly Index[] = all): void {
   assert.is(arrived, 1, 'it arrived once');
   assert.equal(folder.complete?.entries, entries);
+  assert.is(folder.half?.file.length, 300_000);
   assert.is(folder.opened, 0, 'no file is left open');
 }
 
@@ -35,6 +36,7 @@ test('the entries come first, then the file, and the core is told nothing', () =
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
   assertWhole(follower);
+  assert.ok(follower.folder.half?.file.equals(world.source.file));
   const types = world.sent
     .filter(({ from }) => from === 'leader')
     .map(({ message }) => message.type);
@@ -51,7 +53,7 @@ test('the entries come first, then the file, and the core is told nothing', () =
   world.run(200);
   assert.equal(world.failed, []);
   assert.is(world.snapshotSenders.keepAfter(), Number.POSITIVE_INFINITY);
-  assert.is(world.source.openFiles, 0);
+  assert.is(world.source.openViews, 0);
   assert.ok(world.log.has('snapshot sent'));
 });
 
@@ -69,6 +71,7 @@ test('trap 44: whichever frame is lost, all arrives, and nothing before it has',
     if (world.sent.length <= lost) return;
     world.run(10_000);
     assert.is(follower.arrived, 1, `frame ${lost} was lost`);
+    assert.is(world.source.openViews, 0, `frame ${lost} was lost`);
   }
   assert.unreachable('there was always another frame');
 });
@@ -127,39 +130,93 @@ test('a follower that is started again goes on from its disk, wherever it ended'
       .flatMap(({ message }) => (message.type === 'piece' ? [message.bytes.length] : []));
     assert.is(
       pieces.reduce((sum, each) => sum + each, 0),
-      world.source.file.length - had.bytes,
+      world.source.file.length - had.bytes + (had.bytes % frameBytes),
     );
+    assert.ok(folder.half?.file.equals(world.source.file));
   }
 });
 
-test('another leader with the same snapshot goes on; with another one the entries stay', () => {
-  for (const word of ['state', 'other state']) {
+/** A follower that has about half of the file. The rest is lost. */
+function halfway(): { readonly world: TransferWorld; readonly follower: Follower } {
+  const world = new TransferWorld(new Source(last, 'state'));
+  const follower = world.follow(5);
+  const isHalf = (): boolean => (follower.folder.half?.file.length ?? 0) > 100_000;
+  world.loses = ({ message }) => message.type === 'piece' && message.offset > 150_000;
+  world.order(5);
+  world.run(3000, isHalf);
+  assert.ok(isHalf());
+  return { world, follower };
+}
+
+test('another leader sends its own file, and the entries stay', () => {
+  const { world, follower } = halfway();
+  // The old leader does not know yet, and sends on.
+  const old = world.snapshotSenders;
+  world.lead('next leader', new Source(last, 'other state'));
+  follower.leader = 'next leader';
+  world.loses = () => false;
+  const sentBefore = world.sent.length;
+  world.order(5);
+  old.ticked();
+  world.run(3000, () => follower.arrived > 0);
+  assertWhole(follower);
+  assert.ok(follower.folder.half?.file.equals(world.source.file));
+  const sent = world.sent.slice(sentBefore).filter(({ from }) => from === 'next leader');
+  assert.ok(
+    sent.every(({ message }) => message.type !== 'entries' || message.entries.length === 0),
+  );
+});
+
+test('a follower that has lost what it had acknowledged gets a new snapshot', () => {
+  const { world, follower } = halfway();
+  world.run(100);
+  follower.receiver.stop();
+  Object.assign(follower.folder.half ?? {}, { file: Buffer.alloc(0) });
+  const restarted = world.follow(5, follower.folder);
+  world.loses = () => false;
+  world.run(10_000, () => world.failed.length > 0);
+  assert.equal(world.failed, [5]);
+  world.order(5);
+  world.run(3000, () => restarted.arrived > 0);
+  assertWhole(restarted);
+});
+
+test('the state is released when its follower is gone, or takes nothing', () => {
+  for (const isGone of [true, false]) {
     const world = new TransferWorld(new Source(last, 'state'));
-    const follower = world.follow(5);
-    const isHalf = (): boolean => (follower.folder.half?.file.length ?? 0) > 100_000;
-    world.loses = ({ message }) => message.type === 'piece' && message.offset > 150_000;
+    world.follow(5).leader = 'someone else';
     world.order(5);
-    world.run(3000, isHalf);
-    assert.ok(isHalf());
-    const had = follower.folder.half?.file.length ?? 0;
-    // The old leader does not know yet, and sends on.
-    const old = world.snapshotSenders;
-    world.lead('next leader', new Source(last, word));
-    follower.leader = 'next leader';
-    world.loses = () => false;
-    const sentBefore = world.sent.length;
-    world.order(5);
-    old.ticked();
-    world.run(3000, () => follower.arrived > 0);
-    assertWhole(follower);
-    assert.is(follower.folder.complete?.offer.sha256, world.source.sha256);
-    const sent = world.sent.slice(sentBefore).filter(({ from }) => from === 'next leader');
-    const first = sent.find(({ message }) => message.type === 'piece')?.message;
-    assert.is(first?.type === 'piece' ? first.offset : null, word === 'state' ? had : 0);
-    assert.ok(
-      sent.every(({ message }) => message.type !== 'entries' || message.entries.length === 0),
-    );
+    if (isGone) world.snapshotSenders.linkDown(5);
+    world.run(50_000);
+    assert.is(world.snapshotSenders.keepAfter(), last);
+    world.run(isGone ? 20_000 : 80_000);
+    assert.is(world.source.openViews, 0);
+    assert.is(world.snapshotSenders.keepAfter(), Number.POSITIVE_INFINITY);
   }
+});
+
+test('an unfinished snapshot is removed once the own state has passed it', () => {
+  const { world, follower } = halfway();
+  world.snapshotSenders.stop();
+  world.run(100);
+  follower.receiver.checkpointed(last - 1);
+  world.run(100);
+  assert.ok(follower.folder.half !== null);
+  follower.receiver.checkpointed(last);
+  world.run(100);
+  assert.equal([follower.folder.half, follower.folder.opened], [null, 0]);
+});
+
+test('nothing is read before the own log has all entries of the snapshot', () => {
+  const world = new TransferWorld(new Source(last, 'state'));
+  const follower = world.follow(5);
+  world.source.persisted = last - 1;
+  world.order(5);
+  world.run(1000);
+  assert.equal(world.messages('entries'), []);
+  world.source.persisted = last;
+  world.run(1000, () => follower.arrived > 0);
+  assertWhole(follower);
 });
 
 test('nothing is taken from a peer that does not lead', () => {
@@ -208,7 +265,6 @@ test('a snapshot that does not read back is sent again', () => {
   world.order(5);
   world.run(3000, () => world.failed.length > 0);
   assert.is(follower.arrived, 0);
-  assert.is(world.validated, 1, 'the leader looks whether its own is good');
   world.order(5);
   world.run(3000, () => follower.arrived > 0);
   assertWhole(follower);
@@ -250,6 +306,7 @@ test('no more is sent than the rate allows', () => {
   const sent = world.sent.reduce((sum, { bytes }) => sum + bytes, 0) - begun;
   assert.ok(sent > 130_000 && sent < 270_000, `${sent} bytes in 2 s`);
   assert.is(follower.arrived, 0);
+  assert.is(world.source.encodedBytes, 0, 'nothing is encoded before it can be sent');
 });
 
 test('entries that are let go meanwhile are skipped', () => {
@@ -323,29 +380,26 @@ test('damaged entries are left to another leader, if there is to be one', () => 
   assertWhole(follower);
 });
 
-test('a leader without a good snapshot asks again later', () => {
+test('a leader that cannot read its store asks again later', () => {
   const world = new TransferWorld(new Source(last, 'state'));
-  world.source.isGone = true;
+  world.follow(5);
+  world.source.isStoreDamaged = true;
   world.order(5);
   world.run(900);
   assert.equal(world.failed, []);
   world.run(300);
   assert.equal(world.failed, [5]);
+  assert.is(world.source.openViews, 0);
 });
 
-test('a follower that got its snapshot and needs a later one gets that', () => {
+test('the same order again starts nothing over', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
-  const openBefore = world.source.openFiles;
-  // The same order again, while what it gets is enough: nothing starts over.
-  world.order(5);
-  assert.is(world.source.openFiles, openBefore);
-  world.source.baseIndex = last + 1;
   world.order(5);
   world.run(100);
-  assert.is(world.messages('offer').length, 2);
+  assert.is(world.messages('offer').length, 1);
 });
 
 test('who leads no more sends nothing more', () => {
@@ -357,7 +411,7 @@ test('who leads no more sends nothing more', () => {
   const sent = world.messages('entries').length + world.messages('piece').length;
   world.run(10_000);
   assert.is(world.messages('entries').length + world.messages('piece').length, sent);
-  assert.is(world.source.openFiles, 0);
+  assert.is(world.source.openViews, 0);
   assert.equal(world.failed, []);
 });
 

@@ -5,17 +5,14 @@
  * follower's disk.
  */
 
-import { createHash } from 'node:crypto';
 import { Rng } from '../../src/base/rng.js';
+import { StoreDamageError } from '../../src/base/store.js';
 import type { CoreStatus } from '../../src/raft/core.js';
 import type { Entry, Index, MemberId } from '../../src/raft/types.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
+import type { EncodedState, WantedRecords } from '../../src/replica/snapshot/outgoing-snapshot.js';
 import { type Declined, SnapshotReceiver } from '../../src/replica/snapshot/snapshot-receiver.js';
-import {
-  SnapshotSenders,
-  type SnapshotSendersDeps,
-} from '../../src/replica/snapshot/snapshot-senders.js';
-import type { WantedRecords } from '../../src/replica/snapshot/transfer-reader.js';
+import { SnapshotSenders } from '../../src/replica/snapshot/snapshot-senders.js';
 import type { DiskError, Done } from '../../src/storage/disk/disk.js';
 import type { LogStore, RecordsDone } from '../../src/storage/log/log-store.js';
 import type {
@@ -32,6 +29,9 @@ import { HandClock } from './hand-clock.js';
 
 const clusterId = 'cluster-1';
 
+/** The length of each frame of a snapshot's file. */
+export const frameBytes = 30_000;
+
 /** A frame on its way. */
 export interface Sent {
   readonly from: string;
@@ -45,7 +45,6 @@ export class Source {
   /** The last entry whose state is in the snapshot. */
   readonly index: Index;
   readonly file: Uint8Array;
-  readonly sha256: string;
   readonly entries = new Map<Index, Entry>();
   /** Entries from here on are no archive. */
   baseIndex: Index;
@@ -53,17 +52,20 @@ export class Source {
   readonly recorded = new Set<Index>();
   readonly damaged = new Set<Index>();
   damageCode = 'DAMAGED';
-  isGone = false;
+  isStoreDamaged = false;
+  persisted = Number.POSITIVE_INFINITY;
   /** Of the machine. */
   version = 1;
   configuration = base.configuration;
-  openFiles = 0;
+  /** Frozen states and views of the records that are not released. */
+  openViews = 0;
+  /** How much of its snapshots was encoded, bytes. */
+  encodedBytes = 0;
 
   /** @param word what the snapshot's bytes are made of. */
   constructor(index: Index, word: string, recordBytes = 4000) {
     this.index = index;
     this.file = new Uint8Array(Buffer.alloc(300_000, `${word} ${index} `));
-    this.sha256 = createHash('sha256').update(this.file).digest('hex');
     this.baseIndex = index;
     for (let at = base.index + 1; at <= index; at++) {
       this.entries.set(at, entry(at, 1, `record ${at} `.padEnd(recordBytes, 'x')));
@@ -80,13 +82,36 @@ export class Source {
     };
   }
 
+  encodeState(): EncodedState {
+    this.openViews += 1;
+    const release = (): void => {
+      this.openViews -= 1;
+    };
+    const { header, file } = this;
+    return { header, estimatedBytes: file.length / 2, frames: this.#frames(), release };
+  }
+
+  *#frames(): Generator<Uint8Array> {
+    for (let at = 0; at < this.file.length; at += frameBytes) {
+      if (this.isStoreDamaged) throw new StoreDamageError('a wrong checksum');
+      this.encodedBytes += frameBytes;
+      yield this.file.subarray(at, at + frameBytes);
+    }
+  }
+
   /** The machine's view of the entries with records. */
   retainedRecords(): WantedRecords {
     const recorded = [...this.recorded].sort((a, b) => a - b);
+    let isOpen = true;
+    this.openViews += 1;
     return {
-      release: () => {},
+      release: () => {
+        isOpen = false;
+        this.openViews -= 1;
+      },
       *entries({ first, last }) {
         for (const index of recorded) {
+          if (!isOpen) throw new Error('the view is released');
           if (index >= first && index <= last) yield { index, streams: ['s'] };
         }
       },
@@ -125,7 +150,7 @@ export class Folder {
   fault: DiskError | null = null;
   /** A bit of the next bytes of a file turns. */
   isRotting = false;
-  /** Complete, and whole by its hash. */
+  /** Complete, and without a changed byte. */
   complete: { readonly offer: SnapshotOffer; readonly entries: readonly Index[] } | null = null;
   opened = 0;
   writes = 0;
@@ -138,8 +163,8 @@ export class Folder {
     clock.afterTurn(() => {
       if (this.fault !== null) return done(this.fault, null);
       const entries = this.half?.entries ?? new Map<Index, Entry>();
-      const isSame = this.half?.offer.sha256 === offer.sha256;
-      const file = isSame && this.half !== null ? this.half.file : Buffer.alloc(0);
+      const kept = this.half?.offer.id === offer.id ? this.half.file : Buffer.alloc(0);
+      const file = kept.subarray(0, kept.length - (kept.length % frameBytes));
       const half = { offer, entries, file };
       this.half = half;
       this.opened += 1;
@@ -175,8 +200,7 @@ export class Folder {
   }
 
   #validate(half: NonNullable<Folder['half']>): DiskError | null {
-    const hash = createHash('sha256').update(half.file).digest('hex');
-    if (hash !== half.offer.sha256) {
+    if (half.file.includes(0)) {
       this.half = null;
       return { code: 'DAMAGED', message: 'the snapshot does not read back as it was sent' };
     }
@@ -204,6 +228,12 @@ export class Follower {
       log: world.log,
       folder: {
         openIncoming: (offer, done) => folder.openIncoming(offer, world.clock, done),
+      },
+      snapshots: {
+        dropIncoming: (upTo, done) => {
+          if ((folder.half?.offer.header.base.index ?? 0) <= upTo) folder.half = null;
+          world.clock.afterTurn(() => done(folder.half !== null));
+        },
       },
       send: (peer, frame) => world.send(name, peer, frame),
       validate: (peer) => (peer === this.leader ? (this.verdict ?? this.committed) : null),
@@ -233,8 +263,6 @@ export class TransferWorld {
   isLeaving = false;
   /** Damaged entries that the leader met. */
   readonly met: Index[] = [];
-  /** How often the leader's own snapshot was checked. */
-  validated = 0;
   source: Source;
   snapshotSenders: SnapshotSenders;
   readonly #bytesPerSecond: number;
@@ -254,12 +282,8 @@ export class TransferWorld {
       log: this.log,
       refs: new Refs(new Rng(this.sent.length + 1)),
       store: source.store(this.clock),
-      snapshots: {
-        openNewest: (done) => this.clock.afterTurn(() => this.#open(source, done)),
-        validateNewest: () => {
-          this.validated += 1;
-        },
-      },
+      encodeState: () => source.encodeState(),
+      persistedIndex: () => source.persisted,
       machine: source,
       core: { status: () => this.#statusOf(source) },
       damageMet: (index) => {
@@ -336,25 +360,5 @@ export class TransferWorld {
     if (follower !== undefined)
       follower.receiver.take(sent.from, decodeTransfer(frame), frame.length);
     else this.snapshotSenders.answered(sent.from, decodeTransfer(frame));
-  }
-
-  #open(source: Source, done: Parameters<SnapshotSendersDeps['snapshots']['openNewest']>[0]): void {
-    if (source.isGone) return done(null, null);
-    source.openFiles += 1;
-    done(null, {
-      header: source.header,
-      fileBytes: source.file.length,
-      sha256: source.sha256,
-      read: (position, into, then) => {
-        this.clock.afterTurn(() => {
-          const part = source.file.subarray(position, position + into.length);
-          into.set(part);
-          then(null, part.length);
-        });
-      },
-      close: () => {
-        source.openFiles -= 1;
-      },
-    });
   }
 }

@@ -1,6 +1,6 @@
 /**
  * A data folder on disk with every kind of file that a server leaves, and small ones: a log with
- * closed segments, an archive of its own and one that came with a backup, two snapshots, a reserve.
+ * closed segments, an archive of its own and one that came with a backup, a snapshot, a reserve.
  * It belongs to a member whose log went on after a restore.
  */
 
@@ -28,12 +28,11 @@ import { reserveName } from '../../src/storage/log/disk-space-guard.js';
 import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { writeWhole } from '../../src/storage/segments/segment-files.js';
 import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
-import type { SnapshotWriter } from '../../src/storage/snapshots/snapshot-store.js';
-import { writeWholeState } from '../../src/storage/snapshots/snapshot-writer.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
+import { MemoryStore } from '../sim/memory-store.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 const segmentBytesMax = 8192;
@@ -47,10 +46,9 @@ export async function makeSmallFolder(data: string, backup: string): Promise<voi
   const identity = await promised<Identity>((done) => loadIdentity(folder, done));
   const run = await SmallRun.open(data, identity.membership as Membership);
   await run.write(40);
-  const older = await run.snapshot();
+  const base = await run.snapshot();
   await run.write(40);
-  await run.snapshot();
-  await run.compact(older);
+  await run.compact(base);
   await run.write(40);
   await run.close();
   const record = {
@@ -107,7 +105,7 @@ class SmallRun {
     const snapshots = new SnapshotFiles(data, { disk, checksum: crc32, newHash, log });
     const { recovered } = opened;
     const { newest: newestVersion } = machineVersions;
-    const order = { clusterId, recovered, snapshots, newestVersion, log };
+    const order = { clusterId, recovered, snapshots, newestVersion, log, store: new MemoryStore() };
     const machine = await promised<Machine>((done) => restoreMachine(order, done));
     return new SmallRun(clusterId, { opened, snapshots, machine });
   }
@@ -138,8 +136,8 @@ class SmallRun {
   async snapshot(): Promise<LogBase> {
     const { base, timeMillis, version, rows } = this.#machine.freeze();
     const header = { clusterId: this.#clusterId, base, timeMillis, version };
-    const writer = await promised<SnapshotWriter>((done) => this.#snapshots.begin(header, done));
-    await wait((done) => writeWholeState(new StateChunks(rows), writer, done));
+    await new Promise<void>((done) => this.#snapshots.clear(done));
+    await wait((done) => this.#snapshots.write(header, new StateChunks(rows), done));
     return base;
   }
 

@@ -15,7 +15,6 @@ import type { Shadow } from './shadow.js';
 import { type DiskHabits, SimDisk } from './sim-disk.js';
 import type { SimProcess } from './sim-process.js';
 import { SimServer } from './sim-server.js';
-import { snapshotFolder } from './sim-snapshots.js';
 import { upgradesClass } from './swarm.js';
 import { newerVersion, olderVersion } from './upgrades.js';
 import { demand, Violation } from './violation.js';
@@ -41,12 +40,6 @@ export class SimHost {
   isHeld = false;
   /** The disk was found damaged when a log was opened. The server cannot start with it. */
   isDamaged = false;
-  /** Snapshot files in which bits were flipped. The server may report them as damaged. */
-  readonly rottenSnapshots = new Set<string>();
-  /** The server ended while installing a snapshot, which may be on disk, ahead of the log. */
-  isCutShort = false;
-  /** A snapshot from the leader is just replacing the beginning of the log. */
-  isInstalling = false;
   /** The newest machine version that its program supports (upgrades.ts). */
   knows = olderVersion;
   /** The program was downgraded, so it may find data that it does not support. */
@@ -198,8 +191,6 @@ export class SimHost {
     if (!this.#world.mayExpect(this)) this.expect = null;
     this.isRemoved = false;
     this.isDamaged = false;
-    this.rottenSnapshots.clear();
-    this.isCutShort = false;
     this.diskFaults.clear();
     Object.assign(this.habits, { failNext: null, spaceBytes: Number.POSITIVE_INFINITY });
     this.#seeds = this.#world.addresses().filter((address) => address !== this.address);
@@ -235,8 +226,6 @@ export class SimHost {
 
   #endProcess(process: SimProcess, isDark: boolean): void {
     process.end();
-    if (this.isInstalling) this.isCutShort = true;
-    this.isInstalling = false;
     this.#disk?.processEnded();
     this.#world.network.processEnded(process, isDark);
     this.process = null;
@@ -247,18 +236,12 @@ export class SimHost {
     return {
       opened: (place: Membership, { recovered }: OpenedWal) => {
         trace.event(`${this.name} has log ${recovered.base.index}…${recovered.lastIndex}`);
-        // The disk failed during the installation. The snapshot may be on disk nevertheless.
-        const snapshots = this.media.list(snapshotFolder);
-        const isAhead = snapshots.some((name) => Number.parseInt(name, 10) > recovered.lastIndex);
-        if (this.isInstalling && isAhead) this.isCutShort = true;
-        this.isInstalling = false;
         checkers.check(() => bootstrap.opened(place, recovered.origin));
         return checkers.opened(place.memberId, this.name, recovered);
       },
       persisted: (shadow) => checkers.persisted(shadow),
       installs: (shadow) => {
         trace.event(`${this.name} installs a snapshot`);
-        this.isInstalling = true;
         shadow.mayBeReplaced = true;
       },
       damaged: (finding) => this.#damageFound(finding),
@@ -315,12 +298,11 @@ export class SimHost {
   }
 
   /** Reported damage is a violation unless bit rot or a disk fault was injected there. */
-  #damageFound({ kind, file, offset, reason }: ScrubFinding): void {
+  #damageFound({ file, offset, reason }: ScrubFinding): void {
     const { marks, checkers } = this.#world;
     const name = file.slice(file.lastIndexOf('/') + 1);
-    const { diskFaults, rottenSnapshots } = this;
-    const isRotten = kind === 'snapshot' ? rottenSnapshots.has(name) : diskFaults.has('rots');
-    if (isRotten || diskFaults.has('fails')) marks.hit('damage found by scrubbing');
+    const { diskFaults } = this;
+    if (diskFaults.has('rots') || diskFaults.has('fails')) marks.hit('damage found by scrubbing');
     else {
       checkers.check(() => {
         throw new Violation(`${this.name} finds damage in ${name} at byte ${offset}: ${reason}`);

@@ -58,7 +58,7 @@ export function scrubOf(
   damaged: (finding: ScrubFinding) => void,
 ): Scrub {
   const pace = { bytesPerSecond, restMillis: 500, roundMillis: 3000 };
-  const scrubber = new Scrubber('/data', pace, { ...deps, checksum, newHash });
+  const scrubber = new Scrubber('/data', pace, { ...deps, checksum });
   return {
     get status() {
       return scrubber.status;

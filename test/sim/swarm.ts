@@ -59,7 +59,7 @@ export const directedClasses = [
 ] as const;
 
 /** Fault kinds that affect snapshots (snapshot-strikes.ts). */
-const snapshotClasses = ['snapshotcrash', 'snapshotrot'] as const;
+const snapshotClasses = ['snapshotcrash'] as const;
 
 /** Not a fault, but can be turned off like one: several servers create the cluster together. */
 export const bootstrapClass = 'together';

@@ -48,10 +48,7 @@ const clientHostFirst = 58;
 const markOfEvent: ReadonlyMap<string, Mark> = new Map([
   ['checkpoint written', 'checkpoint written'],
   ['checkpoint restored', 'started from a checkpoint'],
-  ['snapshot written', 'snapshot written'],
   ['snapshot restored', 'started from a snapshot'],
-  ['snapshot skipped', 'damaged snapshot skipped'],
-  ['snapshot dropped', 'snapshot dropped'],
   ['log compacted', 'log compacted'],
   ['log segments cleaned', 'log segments cleaned'],
 ]);
@@ -258,17 +255,9 @@ export class World {
     };
     const warn = (fields: object, event: string): void => {
       say(fields, event);
-      // The simulation never changes bytes in transit, and a named snapshot is good unless bit rot
-      // was injected.
-      const host = this.hosts.find((one) => one.name === name);
-      const mayBePassedOver =
-        (host?.rottenSnapshots.size ?? 0) > 0 ||
-        host?.isSetBack === true ||
-        host?.isCutShort === true;
+      // The simulation never changes bytes in transit.
       const isWrong =
-        event === 'unreadable message dropped' ||
-        event === 'a request could not be answered' ||
-        (event === 'snapshot skipped' && !mayBePassedOver);
+        event === 'unreadable message dropped' || event === 'a request could not be answered';
       if (!isWrong) return;
       this.checkers.check(() => {
         throw new Violation(`${name}: ${event} ${JSON.stringify(fields)}`);

@@ -54,7 +54,6 @@ function write(disk: MemoryDisk): DiskError | null | 'none' {
     const steps: readonly Step[] = [
       (next) => writer.addEntries({ after: 0, upTo: 20, entries }, next),
       (next) => writer.addEntries({ after: 20, upTo: last, entries: [] }, next),
-      (next) => writer.beginState(state.bytes.length, next),
       (next) => writer.addState(state.bytes.subarray(0, 100), next),
       (next) => writer.addState(state.bytes.subarray(100), next),
       (next) => writer.finish(next),
@@ -102,7 +101,7 @@ test('a backup reads back as it was written', () => {
   assert.is(code, 'whole');
   assert.is(entries, 17);
   assert.equal(backup?.about, about);
-  assert.is(backup?.state.sha256, state.offer.sha256);
+  assert.is(backup?.state.fileBytes, state.bytes.length);
   assert.is(write(disk), null, 'another one takes its place');
 });
 
@@ -217,9 +216,10 @@ test('a power cut while a folder is made leaves no server, or one that has all',
       assert.is(wal.readRecords(store, 4, 20).length, 17, 'the records are there');
       let index = 0;
       new SnapshotFixture(after).files.load(
+        1000,
         () => countingSink,
-        (header) => {
-          index = header?.base.index ?? 0;
+        (error) => {
+          index = error === null ? 1000 : 0;
         },
       );
       after.drain();

@@ -131,7 +131,6 @@ test('a backup is written byte for byte as in format 1', () => {
   const write = (writer: BackupWriter): readonly Step[] => [
     (next) => writer.addEntries({ after: 0, upTo: 8, entries }, next),
     (next) => writer.addEntries({ after: 8, upTo: 20, entries: [] }, next),
-    (next) => writer.beginState(state.length, next),
     (next) => writer.addState(state, next),
     (next) => writer.finish(next),
     (next) => writer.settle(next),

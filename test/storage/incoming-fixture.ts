@@ -3,6 +3,7 @@
  * data folder on a disk that may lose power at any step.
  */
 
+import { joinBytes } from '../../src/base/join-bytes.js';
 import type { Entry, Index, LogBase } from '../../src/raft/types.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
@@ -12,10 +13,11 @@ import type {
   IncomingSnapshot,
   SnapshotOffer,
 } from '../../src/storage/snapshots/snapshot-store.js';
+import { encodeSnapshot } from '../../src/storage/snapshots/snapshot-writer.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { Bench } from '../machine/fixtures.js';
 import { MemoryDisk } from './memory-disk.js';
-import { newHash, SnapshotFixture } from './snapshot-fixture.js';
+import { newHash } from './snapshot-fixture.js';
 import { base, checksum, commands, WalFixture } from './wal-fixture.js';
 
 /** Segments of the follower, bytes. */
@@ -43,26 +45,10 @@ export function leaderSnapshot(
   const frozen = bench.machine.freeze();
   const at: LogBase = { ...base, index, term: 3 };
   const header = { clusterId: 'cluster-1', base: at, timeMillis: 1, version: 1 };
-  const { disk, files } = new SnapshotFixture(new MemoryDisk());
-  files.begin(header, (_, writer) => {
-    const chunks = new StateChunks(frozen.rows);
-    const next = (): void => {
-      const before = chunks.count;
-      const chunk = chunks.next();
-      if (chunk === null) writer?.finish(() => {});
-      else writer?.add(chunk, chunks.count - before, next);
-    };
-    next();
-  });
-  disk.drain();
-  let sha256 = '';
-  files.openNewest((_, source) => {
-    sha256 = source?.sha256 ?? '';
-  });
-  disk.drain();
-  const bytes = disk.peek(`data/snapshots/${String(index).padStart(16, '0')}.snapshot`).slice();
+  const frames = encodeSnapshot(header, new StateChunks(frozen.rows), { checksum, newHash });
+  const bytes = joinBytes([...frames]);
   const { committed } = own;
-  return { offer: { header, fileBytes: bytes.length, sha256, committed }, bytes };
+  return { offer: { header, id: index, estimatedBytes: bytes.length, committed }, bytes };
 }
 
 /** One life of the follower, as far as its disk goes. */

@@ -11,7 +11,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { Entry, Index } from '../../src/raft/types.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
-import { countingSink } from '../../src/storage/snapshots/snapshot-reader.js';
+import { admitAny } from '../../src/storage/snapshots/snapshot-reader.js';
 import type { IncomingSnapshot } from '../../src/storage/snapshots/snapshot-store.js';
 import { Follower, leaderSnapshot, own } from './incoming-fixture.js';
 import type { Fate, MemoryDisk } from './memory-disk.js';
@@ -61,18 +61,14 @@ function takeAll(follower: Follower, given = snapshot): void {
   assert.is(follower.install(), null);
 }
 
-/** The newest good snapshot up to an entry; 0: none. */
-function newestSnapshot(disk: MemoryDisk, upTo = 200): Index {
-  const { files } = new SnapshotFixture(disk);
-  let found = 0;
-  files.load(
-    ({ base }) => (base.index <= upTo ? countingSink : 'ahead of the log'),
-    (loaded) => {
-      found = loaded?.base.index ?? 0;
-    },
-  );
+/** Whether there is a good snapshot at entry 200. */
+function hasSnapshot(disk: MemoryDisk): boolean {
+  let isGood = false;
+  new SnapshotFixture(disk).files.load(200, admitAny, (error) => {
+    isGood = error === null;
+  });
   disk.drain();
-  return found;
+  return isGood;
 }
 
 function names(disk: MemoryDisk, path: string): readonly string[] {
@@ -89,7 +85,7 @@ test('a snapshot replaces a log that does not have its last entry; the vote stay
   const { disk } = follower.wal;
   takeAll(follower);
   assert.is(opened(follower), newLog);
-  assert.is(newestSnapshot(disk), 200);
+  assert.ok(hasSnapshot(disk));
   assert.equal(names(disk, 'data/incoming'), [], 'nothing is left of the transfer');
   const log = follower.open();
   assert.equal(follower.wal.read(log.store, 150, 200), [], 'the archive is not replicated');
@@ -190,7 +186,7 @@ test('trap 41: what a full disk took of a snapshot is written again, though it r
   assert.ok(again.fileOffset > 0, 'a whole frame is there, for anyone who reads');
   assert.is(follower.receive(again, snapshot.bytes, { last: 200 }), null);
   assert.is(follower.install(), null);
-  assert.is(newestSnapshot(disk.afterCrash(() => 'old')), 200);
+  assert.ok(hasSnapshot(disk.afterCrash(() => 'old')));
 });
 
 test('wherever a full disk cuts what is sent, it goes on once there is space', () => {
@@ -214,7 +210,7 @@ test('bytes that are not those of the offer are seen, and are sent again', () =>
   const follower = Follower.bootstrapped();
   const bytes = snapshot.bytes.slice();
   bytes[900] = (bytes[900] as number) ^ 4;
-  for (const wrong of [bytes, leaderSnapshot(200, 51).bytes]) {
+  for (const wrong of [bytes, leaderSnapshot(199).bytes]) {
     const incoming = follower.take(snapshot.offer) as IncomingSnapshot;
     const outcome = follower.receive(incoming, wrong, { last: 200 });
     assert.is(outcome !== null && outcome !== 'not complete' && outcome.code, 'DAMAGED');
@@ -233,11 +229,13 @@ test('one that this server has overtaken is dropped with its entries', () => {
   };
   const before = files();
   assert.ok(before > 3);
-  const own = new SnapshotFixture(disk);
-  assert.is(own.write(199), null);
-  assert.is(files(), before);
-  assert.is(own.write(200), null);
-  assert.is(files(), 0);
+  const filesAfterDrop = (upTo: Index): number => {
+    new SnapshotFixture(disk).files.dropIncoming(upTo, () => {});
+    disk.drain();
+    return files();
+  };
+  assert.is(filesAfterDrop(199), before);
+  assert.is(filesAfterDrop(200), 0);
   assert.is(opened(follower), oldLog);
 });
 
@@ -258,7 +256,7 @@ function validate(disk: MemoryDisk): string {
   const text = opened(new Follower(disk.clone()));
   const isNew = text === newLog;
   assert.ok(isNew || text === oldLog, text);
-  assert.is(newestSnapshot(disk.clone(), isNew ? 200 : own.last), isNew ? 200 : 0);
+  if (isNew) assert.ok(hasSnapshot(disk.clone()));
   return isNew ? 'new' : 'old';
 }
 

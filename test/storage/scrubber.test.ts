@@ -8,16 +8,14 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LogStore, ScrubFinding } from '../../src/storage/log/log-store.js';
 import { Scrubber } from '../../src/storage/offline/scrubber.js';
-import { snapshotName } from '../../src/storage/snapshots/snapshot-files.js';
+import { segmentName } from '../../src/storage/segments/segment-header.js';
 import { HandClock } from '../replica/hand-clock.js';
-import { leaderSnapshot } from './incoming-fixture.js';
 import { MemoryDisk } from './memory-disk.js';
-import { newHash } from './snapshot-fixture.js';
 import { base, checksum, commands, WalFixture } from './wal-fixture.js';
 
 const minuteMillis = 60_000;
 
-/** A log that is open, with snapshots beside it, and who reads them over. */
+/** A log that is open, and its scrubber. */
 class Stage {
   readonly disk = new MemoryDisk();
   readonly clock = new HandClock();
@@ -30,11 +28,8 @@ class Stage {
   constructor(bytesPerSecond = 1_000_000) {
     this.store = this.wal.create().store;
     this.write(4, 30);
-    for (const index of [20, 28]) {
-      this.disk.put(`data/snapshots/${snapshotName(index)}`, leaderSnapshot(index).bytes);
-    }
     const { disk, clock } = this;
-    this.scrubber = new Scrubber('data', { bytesPerSecond }, { disk, clock, checksum, newHash });
+    this.scrubber = new Scrubber('data', { bytesPerSecond }, { disk, clock, checksum });
     this.scrubber.start({
       found: (finding) => this.found.push(finding),
       roundEnded: () => {
@@ -66,7 +61,7 @@ class Stage {
   }
 }
 
-test('a log in use and its snapshots are found whole, whatever is written meanwhile', () => {
+test('a log in use is found whole, whatever is written meanwhile', () => {
   const stage = new Stage(50_000);
   stage.pass(10 * minuteMillis);
   assert.is(stage.scrubber.status.rounds, 0);
@@ -109,24 +104,16 @@ test('the last batch of a closed segment is missed too', () => {
   assert.is(stage.found[0]?.offset, at);
 });
 
-test('a damaged snapshot is told as one', () => {
-  const stage = new Stage();
-  stage.flip(`data/snapshots/${snapshotName(20)}`, 900);
-  stage.pass(11 * minuteMillis);
-  assert.equal(
-    stage.found.map(({ kind }) => kind),
-    ['snapshot'],
-  );
-});
-
-test('a snapshot that is removed just as it is opened is no damage', () => {
+test('a segment that is removed just as it is opened is no damage', () => {
   const stage = new Stage();
   const { disk } = stage;
-  const path = `data/snapshots/${snapshotName(20)}`;
+  const path = `data/log/${segmentName(1)}`;
   const size = disk.size.bind(disk);
   let isRemoved = false;
+  let calls = 0;
   disk.size = (asked, done) => {
-    if (asked !== path) return size(asked, done);
+    // The first call only measures the round.
+    if (asked !== path || ++calls === 1) return size(asked, done);
     disk.remove(path, () => {
       isRemoved = true;
       size(path, done);

@@ -28,10 +28,11 @@ export function chunksOf(number: number, count = 3, bytes = 700): Uint8Array[] {
 
 /** What loading gave. */
 export interface Loaded {
+  /** 'good', or that of the error. */
+  readonly code: string;
+  /** Null unless the receiver of the chunks was told that all is well. */
   readonly header: SnapshotHeader | null;
   readonly chunks: readonly Uint8Array[];
-  /** Whether anyone who took the chunks was told that all is well. */
-  readonly isWhole: boolean;
 }
 
 /** The snapshots of one life of a server. */
@@ -49,59 +50,42 @@ export class SnapshotFixture {
   /** Writes a snapshot. @returns the error; 'none' when the disk never answered. */
   write(index: number, chunks: readonly Uint8Array[] = chunksOf(index)): DiskError | null | 'none' {
     let result: DiskError | null | 'none' = 'none';
-    this.files.begin(headerAt(index), (error, writer) => {
+    const source = {
+      count: 0,
+      next: (): Uint8Array | null => {
+        const chunk = chunks[source.count] ?? null;
+        if (chunk !== null) source.count += 1;
+        return chunk;
+      },
+    };
+    this.files.write(headerAt(index), source, (error) => {
       result = error;
-      if (writer === null) return;
-      const failed = (fault: DiskError): void => {
-        writer.abandon(() => {
-          result = fault;
-        });
-      };
-      result = 'none';
-      const next = (i: number): void => {
-        const chunk = chunks[i];
-        if (chunk !== undefined) {
-          writer.add(chunk, i + 1, (fault) => (fault === null ? next(i + 1) : failed(fault)));
-          return;
-        }
-        writer.finish((fault) => {
-          if (fault === null) result = null;
-          else failed(fault);
-        });
-      };
-      next(0);
     });
     this.disk.drain();
     return result;
   }
 
-  /** Loads the newest good one that `refuse` has no word against. */
-  load(refuse: (header: SnapshotHeader) => string | null = () => null): Loaded {
-    let chunks: Uint8Array[] = [];
-    let isWhole = false;
-    let header: SnapshotHeader | null | undefined;
+  /** Loads one, unless `reject` gives a reason. Each chunk counts as one row. */
+  load(index: number, reject: (header: SnapshotHeader) => string | null = () => null): Loaded {
+    const chunks: Uint8Array[] = [];
+    let header: SnapshotHeader | null = null;
+    let code: string | undefined;
     const admit = (found: SnapshotHeader) => {
-      chunks = [];
-      let count = 0;
-      return (
-        refuse(found) ?? {
-          chunk: (bytes: Uint8Array) => {
-            chunks.push(bytes);
-            count += 1;
-            return count;
-          },
-          end: () => {
-            isWhole = true;
-          },
-        }
-      );
+      const chunk = (bytes: Uint8Array): number => {
+        chunks.push(bytes);
+        return 1;
+      };
+      const end = (): void => {
+        header = found;
+      };
+      return reject(found) ?? { chunk, end };
     };
-    this.files.load(admit, (loaded) => {
-      header = loaded;
+    this.files.load(index, admit, (error) => {
+      code = error?.code ?? 'good';
     });
     this.disk.drain();
-    if (header === undefined) throw new Error('loading never ended');
-    return { header, chunks: header === null ? [] : chunks, isWhole };
+    if (code === undefined) throw new Error('loading never ended');
+    return { code, header, chunks };
   }
 
   /** Names in the directory. */

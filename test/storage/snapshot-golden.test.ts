@@ -85,7 +85,7 @@ test('a snapshot is written byte for byte as in format 1', () => {
 test('the snapshot of format 1 is read', () => {
   const disk = new MemoryDisk();
   disk.put(path, new Uint8Array(Buffer.from(goldenSnapshot, 'hex')));
-  const { header, chunks } = new SnapshotFixture(disk).load();
+  const { header, chunks } = new SnapshotFixture(disk).load(20);
   assert.equal(header, headerAt(20));
   const found: StateRow[] = [];
   for (const chunk of chunks) decodeRows(chunk, (row) => found.push(row));

@@ -50,17 +50,15 @@ const message: fc.Arbitrary<TransferMessage> = fc.oneof(
       timeMillis: counter,
       version: fc.nat(0xffff_ffff),
     }),
-    fileBytes: counter,
-    sha256: fc
-      .uint8Array({ minLength: 32, maxLength: 32 })
-      .map((hash) => Buffer.from(hash).toString('hex')),
+    id: counter,
+    estimatedBytes: counter,
   }),
   entries,
   fc.record({
     type: fc.constant('piece' as const),
     transfer: counter,
     offset: counter,
-    bytes: fc.uint8Array({ minLength: 1, maxLength: 300 }),
+    bytes: fc.uint8Array({ maxLength: 300 }),
   }),
   fc.record({
     type: fc.constant('taken' as const),
@@ -102,7 +100,6 @@ const wrong: readonly (readonly [string, TransferMessage])[] = [
   ['falling terms', entriesOf(4, 9, [command(5, 2), command(6, 1)])],
   ['entries beyond the range', entriesOf(4, 5, [command(6, 1)])],
   ['a range of nothing', entriesOf(4, 4, [])],
-  ['an empty piece', { type: 'piece', transfer: 7, offset: 0, bytes: new Uint8Array(0) }],
 ];
 
 for (const [name, sent] of wrong) {

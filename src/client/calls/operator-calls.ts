@@ -3,7 +3,6 @@
  * repeated without harm, so each is repeated until it is answered.
  */
 
-import { QuorateError } from '../../base/errors.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type {
   ClusterStatus,
@@ -16,7 +15,7 @@ import type {
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import {
-  isAllThere,
+  isLastPart,
   placeBehind,
   type TransferPart,
   type TransferPlace,
@@ -117,29 +116,22 @@ export abstract class OperatorCalls extends GroupCalls {
   async backup(options?: BackupOptions): Promise<ServerBackup> {
     const read = takes.backup.options(options);
     const backup = 1 + this.core.rng.uint32();
-    for (;;) {
-      try {
-        const offer = await this.#ask(backup, null, read);
-        if (offer.type !== 'offer') throw strange(offer.type);
-        return { offer, parts: this.#parts(offer, read) };
-      } catch (error) {
-        // Writing a large state takes longer than any call may: it is still in progress.
-        if (!(error instanceof QuorateError) || error.code !== 'OVERLOADED') throw error;
-      }
-    }
+    const offer = await this.#ask(backup, null, read);
+    if (offer.type !== 'offer') throw strange(offer.type);
+    return { offer, parts: this.#parts(offer, read) };
   }
 
   async *#parts(
     offer: ServerBackup['offer'],
     options: ReadOptions,
   ): AsyncGenerator<TransferPart, void> {
-    const goal = { index: offer.header.base.index, fileBytes: offer.fileBytes };
     let place: TransferPlace = { entriesAfter: 0, fileOffset: 0 };
-    while (!isAllThere(place, goal)) {
+    for (;;) {
       const part = await this.#ask(offer.transfer, place, options);
       if (part.type !== 'entries' && part.type !== 'piece') throw strange(part.type);
-      const next = placeBehind(part, place, goal);
+      const next = placeBehind(part, place, offer.header.base.index);
       if (next === null) throw strange(`${part.type} of another place`);
+      if (isLastPart(part)) return;
       place = next;
       yield part;
     }

@@ -27,9 +27,6 @@ const routine: ReadonlySet<string> = new Set([
   'log applied',
   'bootstrap record signed',
   'member is alive again',
-  'writing a snapshot',
-  'snapshot',
-  'snapshot written',
   'checkpoint written',
 ]);
 

@@ -47,8 +47,11 @@ type StateDone = (error: DiskError | null, state: OpenedState | null) => void;
 /** Opens the state. Errors: DAMAGED, NEWER_FORMAT, or the disk's own. */
 export function openState(sources: StateSources, done: StateDone): void {
   const opened: StateDone = (error, state) => {
-    if (state === null) done(error, null);
-    else sources.snapshots.clear(state.machine.appliedIndex, () => done(null, state));
+    if (state === null) return done(error, null);
+    const { snapshots } = sources;
+    snapshots.clear(() => {
+      snapshots.dropIncoming(state.machine.appliedIndex, () => done(null, state));
+    });
   };
   sources.directory.open((error, raw) => {
     if (error?.code === 'DAMAGED') return rebuild(sources, error.message, opened);
@@ -94,8 +97,8 @@ function rebuild(sources: StateSources, reason: string, done: StateDone): void {
   const { recovered, snapshots, directory, log } = sources;
   log.debug({ reason }, 'the store cannot be used');
   if (recovered.base.index === recovered.origin.index) return createState(sources, done);
-  snapshots.hasAny((hasAny) => {
-    if (hasAny) return withNewStore(directory, done, (store) => load(sources, store, done));
+  snapshots.has(recovered.base.index, (exists) => {
+    if (exists) return withNewStore(directory, done, (store) => load(sources, store, done));
     const message =
       `the store is damaged (${reason}), and the log begins at entry ${recovered.base.index}; ` +
       'nothing was changed; let this server repair itself from the other members, or restore ' +

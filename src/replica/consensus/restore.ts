@@ -1,6 +1,6 @@
 /**
- * Loads a snapshot that fits the log into an empty store, batch by batch, after an installation or
- * a restore. Other snapshots are skipped.
+ * Loads the snapshot on which the log begins into an empty store, batch by batch, after an
+ * installation or a restore.
  *
  * Invariant: a restored machine equals one that has applied this log up to its applied index. The
  * snapshot has the same cluster, the same term at that index (so the same prefix, by Log Matching)
@@ -14,7 +14,7 @@ import { MachineRestoring } from '../../machine/restoring.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import { Rows } from '../../machine/store/rows.js';
 import type { ConfigurationAt, Index, Term } from '../../raft/types.js';
-import type { DiskError, Done } from '../../storage/disk/disk.js';
+import type { DiskError } from '../../storage/disk/disk.js';
 import type { RecoveredLog } from '../../storage/log/log-store.js';
 import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
@@ -36,50 +36,39 @@ export interface SnapshotPlace {
 export interface RestoreOrder extends SnapshotPlace {
   readonly recovered: RecoveredLog;
   readonly snapshots: SnapshotStore;
-  /** An empty store, which receives the rows. @default they stay in memory */
-  readonly store?: Store;
+  /** An empty store, which receives the rows. */
+  readonly store: Store;
   readonly log: Log;
   /** Receives how many bytes of the snapshot at `index` are read. @default not reported */
   readonly moved?: (index: Index, bytes: number) => void;
 }
 
-/** `machine` is null when the log alone gives the state, and after an error: DAMAGED when no
- * snapshot fits a compacted log, NEWER_FORMAT when only a newer program can read them. */
+/** Errors: DAMAGED, NEWER_FORMAT, or those of the disk or the store. */
 type RestoreDone = (error: DiskError | null, machine: Machine | null) => void;
 
-/** Restores the newest valid snapshot that fits the log. */
+/** Restores the snapshot on which the log begins. */
 export function restoreMachine(order: RestoreOrder, done: RestoreDone): void {
+  const { index, term } = order.recovered.base;
   let restored: Machine | null = null;
-  let newestVersion = 0;
-  let isStoreUsed = false;
-  let writeError: DiskError | null = null;
+  let isNewer = false;
   const admit = (header: SnapshotHeader): SnapshotSink | string => {
-    newestVersion = Math.max(newestVersion, header.version);
+    isNewer = header.version > order.newestVersion;
     const fault = misfit(header, order);
     if (fault !== null) return fault;
-    if (isStoreUsed) return 'the store has rows of a newer one';
-    isStoreUsed = order.store !== undefined;
     const keep = (machine: Machine): void => {
       restored = machine;
     };
     const sink = machineSink(header, keep, order.store);
-    const drain = (drained: Done): void => {
-      sink.drain((error) => {
-        writeError = error;
-        drained(error);
-      });
-    };
     let bytes = 0;
     const chunk = (piece: Uint8Array): number => {
       bytes += piece.length;
-      order.moved?.(header.base.index, bytes);
+      order.moved?.(index, bytes);
       return sink.chunk(piece);
     };
-    return { ...sink, chunk, drain };
+    return { ...sink, chunk };
   };
-  order.snapshots.load(admit, (loaded) => {
-    if (loaded === null) return done(writeError ?? missingState(order, newestVersion), null);
-    const { index, term } = loaded.base;
+  order.snapshots.load(index, admit, (error) => {
+    if (error !== null) return done(withAdvice(error, isNewer), null);
     order.log.debug({ index, term, lastIndex: order.recovered.lastIndex }, 'snapshot restored');
     done(null, restored);
   });
@@ -108,21 +97,14 @@ export function machineSink(
   };
 }
 
-/** Why the log alone does not give the state; null when it is complete since the bootstrap. */
-function missingState(order: RestoreOrder, newestVersion: number): DiskError | null {
-  const { origin, base } = order.recovered;
-  if (base.index === origin.index) return null;
-  if (newestVersion > order.newestVersion) {
-    const message =
-      `the snapshots are of version ${newestVersion} of the state machine, and the log before ` +
-      'them is gone: install a newer version';
-    return { code: 'NEWER_FORMAT', message };
-  }
-  const message =
-    `no good snapshot at entry ${base.index}, where the log begins, or later; nothing was ` +
-    'changed; restore one from a copy, or remove the data folder and let this server join ' +
-    'again as a new member';
-  return { code: 'DAMAGED', message };
+function withAdvice(error: DiskError, isNewer: boolean): DiskError {
+  const { code, message } = error;
+  if (isNewer || code === 'NEWER_FORMAT') return { code: 'NEWER_FORMAT', message };
+  if (code !== 'DAMAGED' && code !== 'NOT_ADMITTED') return error;
+  const advice =
+    'the log begins on this snapshot; let this server repair itself from the other members, or ' +
+    'restore a backup if there are none';
+  return { code: 'DAMAGED', message: `${message}; ${advice}` };
 }
 
 /** Why a snapshot does not fit the log, in one line; null when it does. */
@@ -132,7 +114,7 @@ export function misfit(header: SnapshotHeader, order: SnapshotPlace): string | n
   const { recovered, newestVersion } = order;
   if (version > newestVersion) {
     const known = `this program knows ${newestVersion}`;
-    return `it is of version ${version} of the state machine, ${known}: upgrade`;
+    return `it is of version ${version} of the state machine, ${known}: install a newer version`;
   }
   const { index, term } = base;
   if (index < recovered.base.index) return `it ends at entry ${index}, before the log begins`;

@@ -1,7 +1,7 @@
 /**
  * Handles damage on the disk, found by the scrubber (storage/offline/scrubber.ts) or while sending
  * a snapshot. The member logs each damaged place once, shows it in its status while it exists, and
- * takes a snapshot: compaction then drops the damaged entries behind it.
+ * writes a checkpoint: compaction then drops the damaged entries behind it.
  *
  * The server remains a member. Its recent votes and acknowledgements are in memory and intact on
  * disk, and the damaged entries are committed, so other members have them. But it should not lead:
@@ -28,17 +28,14 @@ const todos: Readonly<Record<ScrubFinding['kind'], string>> = {
   records:
     'these records cannot be read on this server: to restore them, remove it from the ' +
     'cluster and let it join again',
-  snapshot: 'the next snapshot replaces it; if this happens again, check the disk',
 };
 
 export interface ScrubReportDeps {
   readonly log: Log;
   /** Null when the files are not scrubbed. */
   readonly scrub: Scrub | null;
-  /** Requests a snapshot of the state applied so far. */
-  readonly wantSnapshot: () => void;
-  /** Requests a check of the newest snapshot, which may be the damaged one. */
-  readonly validateSnapshot: () => void;
+  /** Requests a checkpoint of the state applied so far. */
+  readonly wantCheckpoint: () => void;
 }
 
 export class ScrubReport {
@@ -62,7 +59,7 @@ export class ScrubReport {
 
   /** Whether entries are damaged that followers may need from a leader. */
   get isUnfitToLead(): boolean {
-    return [...this.#found, ...this.#standing].some(({ kind }) => kind !== 'snapshot');
+    return this.places > 0;
   }
 
   /** Number of known damaged places. */
@@ -87,18 +84,17 @@ export class ScrubReport {
   }
 
   /** An entry could not be read for another server. */
-  met(kind: 'log' | 'records', index: Index, { damage, message }: DiskError): void {
+  met(kind: ScrubFinding['kind'], index: Index, { damage, message }: DiskError): void {
     const entries = { first: index, last: index };
     const unknown = { file: 'the log', offset: 0, entries, reason: message };
     this.#take({ kind, ...(damage ?? unknown) });
   }
 
   #take(finding: ScrubFinding): void {
-    const { log, wantSnapshot, validateSnapshot } = this.#deps;
+    const { log, wantCheckpoint } = this.#deps;
     this.#found.push(finding);
     const { kind, file, offset, entries, reason } = finding;
-    if (kind === 'log') wantSnapshot();
-    else if (kind === 'snapshot') validateSnapshot();
+    if (kind === 'log') wantCheckpoint();
     const place = keyOf(finding);
     if (this.#reported.has(place)) return;
     this.#reported.add(place);

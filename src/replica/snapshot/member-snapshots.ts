@@ -5,7 +5,6 @@
  * This one connects them, and checks what the leader offers.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
@@ -26,12 +25,12 @@ import type { DataFolder } from '../data-folder.js';
 import { DamagedLeader, type DamagedLeaderDeps, ScrubReport } from '../health/scrub-report.js';
 import { Backups } from './backups.js';
 import { Compactor } from './compactor.js';
+import { encodeState } from './outgoing-snapshot.js';
 import { SegmentCleaner } from './segment-cleaner.js';
 import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';
-import { Snapshotter } from './snapshotter.js';
 
-/** How snapshots are written and sent, and how much of the log is kept. */
+/** When checkpoints are written, how snapshots are sent, and how much of the log is kept. */
 export interface MemberSnapshotsOptions {
   /** One tick of the core, milliseconds. */
   readonly tickMillis: number;
@@ -48,7 +47,8 @@ export interface MemberSnapshotsOptions {
   readonly transferBytesPerSecond: number;
 }
 
-export interface MemberSnapshotsDeps extends SnapshotSendersDeps {
+export interface MemberSnapshotsDeps
+  extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex'> {
   readonly place: Membership;
   readonly machine: Machine;
   readonly core: RaftCore;
@@ -77,15 +77,13 @@ export interface MemberSnapshotsDeps extends SnapshotSendersDeps {
 export class MemberSnapshots {
   /** Writes checkpoints. It must learn of each applied entry. */
   readonly checkpointer: Checkpointer;
-  /** Writes snapshots on request. */
-  readonly snapshotter: Snapshotter;
   /** Snapshots that this server sends while it leads. */
   readonly snapshotSenders: SnapshotSenders;
   /** Backups that clients take. */
   readonly backups: Backups;
   /** Receives the snapshot that the leader sends. */
   readonly receiver: SnapshotReceiver;
-  /** Reports damage in the files of snapshots and of the log. */
+  /** Reports damage in the files of the log. */
   readonly scrub: ScrubReport;
   readonly #deps: MemberSnapshotsDeps;
   readonly #compactor: Compactor | null;
@@ -96,7 +94,7 @@ export class MemberSnapshots {
   /** @param base of the log as it was opened. */
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
     this.#deps = deps;
-    const { place, snapshots: store, shortage, driver, core } = deps;
+    const { place, machine, snapshots, shortage, driver, core } = deps;
     const { tickMillis, laggardBytesMax } = options;
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
@@ -107,27 +105,18 @@ export class MemberSnapshots {
       ...deps,
       isDamaged: () => this.scrub.isUnfitToLead,
     });
-    this.snapshotSenders = new SnapshotSenders(options.transferBytesPerSecond, {
+    const sources = {
       ...deps,
-      snapshots: {
-        openNewest: (done) => this.#openForFollower(done),
-        validateNewest: () => store.validateNewest(),
-      },
-      damageMet,
-    });
-    this.snapshotter = new Snapshotter({
-      ...deps,
-      clusterId: place.clusterId,
-      store,
-      isUsed: () => this.backups.isHolding || Number.isFinite(this.snapshotSenders.keepAfter()),
-    });
-    this.backups = new Backups({ ...deps, hasSpace, snapshotter: this.snapshotter });
+      encodeState: () => encodeState(place.clusterId, machine, snapshots),
+      persistedIndex: () => core.status().persisted,
+    };
+    const { transferBytesPerSecond } = options;
+    this.snapshotSenders = new SnapshotSenders(transferBytesPerSecond, { ...sources, damageMet });
+    this.backups = new Backups({ ...sources, hasSpace });
     this.checkpointer = this.#makeCheckpointer(options);
-    const wantCheckpoint = (): void => this.checkpointer.want();
-    const validateSnapshot = (): void => store.validateNewest();
-    this.scrub = new ScrubReport({ ...deps, wantSnapshot: wantCheckpoint, validateSnapshot });
+    this.scrub = new ScrubReport({ ...deps, wantCheckpoint: () => this.checkpointer.want() });
     this.scrub.start();
-    const weight = deps.machine.weigh();
+    const weight = machine.weigh();
     const keptBytes = 2 * (options.segmentBytes ?? segmentBytesMaxDefault);
     const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes };
     const keeping = {
@@ -135,7 +124,7 @@ export class MemberSnapshots {
       hasSpace,
       taken: (taken: LogBase) => driver.snapshotTaken(taken),
       stateBytes: () => weight.now.total,
-      keepAfter: () => Math.min(this.snapshotSenders.keepAfter(), this.snapshotter.keepAfter),
+      keepAfter: () => this.snapshotSenders.keepAfter(),
       isHeld: () => this.backups.isHolding,
       compacted: () => this.#cleaner.wake(),
     };
@@ -164,29 +153,14 @@ export class MemberSnapshots {
       isBetweenEntries: () => applier.isBetweenEntries,
       written: (base) => {
         this.#compactor?.checkpointed(base);
+        this.receiver.checkpointed(base.index);
         applier.wake();
       },
     });
   }
 
-  /** A count that grows while a follower's snapshot is written or sent; 0: it needs none. */
-  progressOf(member: MemberId): number {
-    const sentBytes = this.snapshotSenders.snapshotBytes(member);
-    return sentBytes === 0 ? 0 : sentBytes + this.snapshotter.writtenBytes;
-  }
-
-  /** Opens a snapshot from which the log continues, and first writes one if there is none. */
-  #openForFollower(done: Parameters<SnapshotStore['openNewest']>[0]): void {
-    const { snapshots, core } = this.#deps;
-    this.snapshotter.want((message) => {
-      if (message === null) snapshots.openNewest(done);
-      else done({ code: 'NOT_WRITTEN', message }, null);
-    }, core.status().baseIndex);
-  }
-
   ticked(): void {
     this.checkpointer.poll();
-    this.snapshotter.ticked();
     this.#compactor?.ticked();
     this.snapshotSenders.ticked();
     this.backups.ticked();
@@ -205,11 +179,11 @@ export class MemberSnapshots {
     this.snapshotSenders.linkDown(member);
   }
 
-  /** Ends all transfers. @param error the answer to clients. */
-  stop(error: ErrorInfo): void {
+  /** Ends all transfers. */
+  stop(): void {
     this.#isStopped = true;
     this.receiver.stop();
-    this.backups.stop(error);
+    this.backups.stop();
     this.scrub.stop();
     this.#compactor?.stop();
     this.#cleaner.stop();
@@ -218,7 +192,7 @@ export class MemberSnapshots {
 
   /** Stops writing, maybe after a last checkpoint. No entry may be applied any more. */
   close(done: () => void): void {
-    this.snapshotter.stop(() => this.checkpointer.close(done));
+    this.checkpointer.close(done);
   }
 
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else

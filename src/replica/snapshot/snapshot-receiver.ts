@@ -10,15 +10,19 @@
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/usage.js';
+import type { Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
-import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
+import type {
+  IncomingSnapshot,
+  SnapshotOffer,
+  SnapshotStore,
+} from '../../storage/snapshots/snapshot-store.js';
 import type { PeerId } from '../../transport/api/transport.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import {
-  goalOf,
-  isAllThere,
+  isLastPart,
   placeBehind,
   type TransferPart,
   type TransferPlace,
@@ -43,6 +47,7 @@ export interface ReceiverDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly folder: Pick<Required<DataFolder>, 'openIncoming'>;
+  readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
   readonly send: (peer: PeerId, frame: Uint8Array) => boolean;
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else
    * why not; null: no answer, because the peer does not lead this server. */
@@ -75,6 +80,8 @@ export class SnapshotReceiver {
   /** A disk operation or an installation is in progress. */
   #isBusy = false;
   #isStopped = false;
+  /** An unfinished snapshot may be on disk, also from before the start. */
+  #mayHaveFiles = true;
   /** Parts dropped because too many waited. */
   #overflows = 0;
 
@@ -114,6 +121,20 @@ export class SnapshotReceiver {
     this.#next();
   }
 
+  /** This server's own state is durable up to `index`. Removes an unfinished snapshot that ends
+   * there or earlier, as after a new leader has sent entries instead. */
+  checkpointed(index: Index): void {
+    const isNeeded = (this.#taking?.offer.header.base.index ?? 0) > index;
+    if (!this.#mayHaveFiles || isNeeded || this.#isBusy || this.#isStopped) return;
+    this.#close();
+    this.#isBusy = true;
+    this.#deps.snapshots.dropIncoming(index, (isKept) => {
+      this.#mayHaveFiles = isKept;
+      this.#isBusy = false;
+      this.#next();
+    });
+  }
+
   /** Receives nothing more. What is on disk stays. */
   stop(): void {
     this.#isStopped = true;
@@ -126,7 +147,7 @@ export class SnapshotReceiver {
     const taking = this.#taking;
     if (taking === null || taking.sender?.peer !== peer) return;
     if (taking.sender.transfer !== part.transfer) return;
-    const end = placeBehind(part, taking.expected, goalOf(taking.offer));
+    const end = placeBehind(part, taking.expected, taking.offer.header.base.index);
     if (end === null) return;
     if (taking.waitingBytes + bytes > waitingBytesMax) {
       this.#overflows += 1;
@@ -145,14 +166,14 @@ export class SnapshotReceiver {
     this.#offered = null;
     if (offered !== null) return this.#answer(offered.peer, offered.offer);
     const taking = this.#taking;
-    if (taking === null) return;
-    const { taken, offer } = taking;
-    if (taking.waiting.length > 0) this.#write(taking);
-    else if (isAllThere(taken, goalOf(offer))) this.#complete(taking);
+    const part = taking?.waiting[0]?.part;
+    if (taking === null || part === undefined) return;
+    if (isLastPart(part)) this.#complete(taking);
+    else this.#write(taking);
   }
 
   #answer(peer: PeerId, message: Offer): void {
-    const { transfer, header, fileBytes, sha256 } = message;
+    const { transfer, header, id, estimatedBytes } = message;
     const verdict = this.#deps.validate(peer, message);
     if (verdict === null) return this.#next();
     const sender = { peer, transfer };
@@ -161,18 +182,19 @@ export class SnapshotReceiver {
       return this.#next();
     }
     const taking = this.#taking;
-    if (taking?.offer.sha256 === sha256) {
+    if (taking?.offer.id === id) {
       Object.assign(taking, { sender, expected: taking.taken, waiting: [], waitingBytes: 0 });
       this.#sayTaken(taking);
       return this.#next();
     }
     this.#close();
-    this.#open(sender, { header, fileBytes, sha256, committed: verdict });
+    this.#open(sender, { header, id, estimatedBytes, committed: verdict });
   }
 
   #open(sender: NonNullable<Taking['sender']>, offer: SnapshotOffer): void {
     const { folder, clock, log } = this.#deps;
     this.#isBusy = true;
+    this.#mayHaveFiles = true;
     folder.openIncoming(offer, (error, incoming) => {
       this.#isBusy = false;
       if (incoming === null) {
@@ -184,9 +206,9 @@ export class SnapshotReceiver {
       }
       const { entriesAfter, fileOffset } = incoming;
       const taken = { entriesAfter, fileOffset };
-      const goal = goalOf(offer);
-      log.info({ ...goal, ...taken }, 'receiving a snapshot');
-      const progress = new TransferProgress(goal, taken, clock);
+      const { header, estimatedBytes } = offer;
+      log.info({ index: header.base.index, estimatedBytes, ...taken }, 'receiving a snapshot');
+      const progress = new TransferProgress(offer, taken, clock);
       const empty = { waiting: [], waitingBytes: 0 };
       this.#taking = { offer, incoming, progress, sender, taken, expected: taken, ...empty };
       this.#sayTaken(this.#taking);

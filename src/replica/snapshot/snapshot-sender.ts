@@ -13,26 +13,26 @@ import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { TokenBucket } from '../../base/token-bucket.js';
 import type { Index } from '../../raft/types.js';
-import type { SnapshotSource, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
+import type { SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
-import {
-  goalOf,
-  isAllThere,
-  type TransferGoal,
-  type TransferPlace,
-} from '../../wire/peer/transfer-position.js';
+import { isLastPart, type TransferPlace } from '../../wire/peer/transfer-position.js';
 import type { Refs } from '../consensus/driver.js';
-import { type TransferPart, TransferReader, type TransferSources } from './transfer-reader.js';
+import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.js';
 
 /** If a follower is silent for this long, the snapshot is offered again, milliseconds. It is also
  * silent while it installs one. */
 const silenceMillisMax = 5000;
 
-export interface TransferDeps extends TransferSources {
+/** A transfer that makes no progress for this long fails, milliseconds: its snapshot makes the
+ * store grow. That does not apply while the rate holds it back, or after its end was sent. */
+const stalledMillisMax = 120_000;
+
+export interface TransferDeps {
+  readonly clock: Clock;
+  readonly log: Log;
   readonly refs: Refs;
-  readonly snapshots: Pick<SnapshotStore, 'openNewest' | 'validateNewest'>;
   /** The rate limit of all snapshot transfers of this server together. */
   readonly rate: TokenBucket;
 }
@@ -47,49 +47,48 @@ export interface TransferEvents {
   failed(reason: string, isNeedless: boolean): void;
 }
 
+/** The transfer since the last offer. */
+interface Sending {
+  readonly window: TransferWindow;
+  /** Where the next part begins. */
+  place: TransferPlace;
+  isEnded: boolean;
+}
+
 export class SnapshotSender {
   readonly #to: string;
+  readonly #snapshot: OutgoingSnapshot;
   readonly #deps: TransferDeps;
   readonly #events: TransferEvents;
-  #source: SnapshotSource | null = null;
   /** The number of the last offer. */
   #offer = 0;
   #heardAt = 0;
-  /** Null until the follower has reported its position. */
-  #sending: {
-    readonly reader: TransferReader;
-    readonly window: TransferWindow;
-    place: TransferPlace;
-  } | null = null;
+  #movedAt = 0;
+  /** Null until the follower has answered the last offer. */
+  #sending: Sending | null = null;
   #progress: TransferProgress | null = null;
-  /** A frame is being made, or its turn has not ended. */
+  /** A frame is being made. */
   #isBusy = false;
+  #hasSentAll = false;
   #isOver = false;
 
   /** @param to the follower's name, for messages. */
-  constructor(to: string, deps: TransferDeps, events: TransferEvents) {
+  constructor(to: string, snapshot: OutgoingSnapshot, deps: TransferDeps, events: TransferEvents) {
     this.#to = to;
+    this.#snapshot = snapshot;
     this.#deps = deps;
     this.#events = events;
   }
 
-  /** Opens the newest snapshot and offers it. */
+  /** Offers the snapshot. */
   start(): void {
-    this.#deps.snapshots.openNewest((error, source) => {
-      if (this.#isOver) return source?.close();
-      if (source === null) return this.#fail(error?.message ?? 'there is no good snapshot', false);
-      this.#source = source;
-      this.#offerIt(source);
-    });
-  }
-
-  /** Index of the snapshot; null before it is open. */
-  get index(): Index | null {
-    return this.#source?.header.base.index ?? null;
+    this.#movedAt = this.#deps.clock.monotonicMillis();
+    this.#sendOffer();
   }
 
   /** Null until the follower has reported its position. */
   get status(): SnapshotOnItsWay | null {
+    if (this.#hasSentAll) return { index: this.#snapshot.index, percent: 100 };
     return this.#progress?.status ?? null;
   }
 
@@ -100,19 +99,20 @@ export class SnapshotSender {
 
   /** Handles an answer of the follower. */
   answered(message: TransferMessage): void {
-    const source = this.#source;
-    if (this.#isOver || source === null || message.transfer !== this.#offer) return;
+    if (this.#isOver || message.transfer !== this.#offer) return;
     this.#heardAt = this.#deps.clock.monotonicMillis();
     if (message.type === 'declined') this.#fail(message.reason, message.isNeedless);
-    else if (message.type === 'taken') this.#taken(source, message);
+    else if (message.type === 'taken') this.#taken(message);
   }
 
   /** Once a tick. */
   ticked(): void {
-    const source = this.#source;
-    if (this.#isOver || source === null) return;
-    const silentMillis = this.#deps.clock.monotonicMillis() - this.#heardAt;
-    if (silentMillis >= silenceMillisMax) this.#offerIt(source);
+    if (this.#isOver) return;
+    const now = this.#deps.clock.monotonicMillis();
+    if (!this.#deps.rate.has(1)) this.#movedAt = now;
+    const isStalled = !this.#hasSentAll && now - this.#movedAt >= stalledMillisMax;
+    if (isStalled) this.#fail('it has taken nothing for two minutes', false);
+    else if (now - this.#heardAt >= silenceMillisMax) this.#sendOffer();
     else this.#next();
   }
 
@@ -120,11 +120,10 @@ export class SnapshotSender {
   end(hasArrived: boolean): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#source?.close();
-    this.#sending?.reader.close();
     if (!hasArrived || this.#progress === null) return;
     const { millis, bytes } = this.#progress;
-    this.#deps.log.info({ to: this.#to, index: this.index, bytes, millis }, 'snapshot sent');
+    const { index } = this.#snapshot;
+    this.#deps.log.info({ to: this.#to, index, bytes, millis }, 'snapshot sent');
   }
 
   #fail(reason: string, isNeedless: boolean): void {
@@ -133,52 +132,60 @@ export class SnapshotSender {
     this.#events.failed(reason, isNeedless);
   }
 
-  #offerIt({ header, fileBytes, sha256 }: SnapshotSource): void {
+  #sendOffer(): void {
     this.#heardAt = this.#deps.clock.monotonicMillis();
-    const transfer = this.#deps.refs.next();
-    this.#offer = transfer;
+    this.#offer = this.#deps.refs.next();
     this.#sending = null;
-    const frame = encodeTransfer({ type: 'offer', transfer, header, fileBytes, sha256 });
+    const frame = encodeTransfer(this.#snapshot.offer(this.#offer));
     if (!this.#events.send(frame)) this.#fail('there is no link to it', false);
   }
 
-  #taken(source: SnapshotSource, { entriesAfter, fileOffset }: TransferPlace): void {
+  #taken({ entriesAfter, fileOffset }: TransferPlace): void {
     const { clock, log } = this.#deps;
     const place = { entriesAfter, fileOffset };
+    if (!this.#snapshot.acknowledge(place)) {
+      return this.#fail('it has lost a part of the snapshot', false);
+    }
     if (this.#sending === null) {
-      const reader = new TransferReader(source, this.#deps);
       const window = new TransferWindow(() => this.#events.roundTripMillis());
-      this.#sending = { reader, window, place };
+      this.#sending = { window, place, isEnded: false };
     }
     if (this.#progress === null) {
-      const goal = goalOf(source);
-      log.info({ to: this.#to, ...goal }, 'sending a snapshot');
-      this.#progress = new TransferProgress(goal, place, clock);
+      const offer = this.#snapshot.offer(this.#offer);
+      const { estimatedBytes } = offer;
+      log.info({ to: this.#to, index: this.#snapshot.index, estimatedBytes }, 'sending a snapshot');
+      this.#progress = new TransferProgress(offer, place, clock);
     }
-    const bytes = this.#sending.window.taken(place, clock.monotonicMillis());
+    const now = clock.monotonicMillis();
+    const bytes = this.#sending.window.taken(place, now);
+    if (bytes > 0) this.#movedAt = now;
     this.#progress.moved(place, bytes);
     this.#progress.report(log, 'sending a snapshot', { to: this.#to });
     this.#next();
   }
 
-  /** Makes the next frame, if there is one and it may be sent. */
+  /** Makes the next frame in a turn of its own, if there is one and it may be sent. So all transfers
+   * that wait for the rate get a frame. */
   #next(): void {
-    const source = this.#source;
     const sending = this.#sending;
-    if (this.#isOver || this.#isBusy || source === null || sending === null) return;
-    const { reader, window, place } = sending;
-    if (isAllThere(place, goalOf(source))) return;
-    if (!window.isOpen || !this.#deps.rate.has(1)) return;
+    if (this.#isOver || this.#isBusy || sending === null || sending.isEnded) return;
+    if (!sending.window.isOpen || !this.#deps.rate.has(1)) return;
     this.#isBusy = true;
-    reader.read(place, window.frameBytes, (error, part) => {
-      if (error !== null) this.#fail(error.message, false);
+    this.#deps.clock.afterTurn(() => this.#read(sending));
+  }
+
+  #read(sending: Sending): void {
+    if (this.#isOver || sending !== this.#sending || !this.#snapshot.isReadable) {
+      this.#isBusy = false;
+      return;
+    }
+    this.#snapshot.read(sending.place, sending.window.frameBytes, (error, part) => {
+      this.#isBusy = false;
+      if (error !== null) return this.#fail(error.message, false);
       // If the snapshot was offered again meanwhile, this part is out of date.
       const isTaken = part === null || sending !== this.#sending || this.#send(part);
-      this.#deps.clock.afterTurn(() => {
-        this.#isBusy = false;
-        // If the queue is full, the next tick tries again.
-        if (isTaken) this.#next();
-      });
+      // If the queue is full, the next tick tries again.
+      if (isTaken) this.#next();
     });
   }
 
@@ -187,11 +194,14 @@ export class SnapshotSender {
     const { rate, clock } = this.#deps;
     const sending = this.#sending;
     if (this.#isOver || sending === null) return true;
-    const frame = encodeTransfer({ ...body, transfer: this.#offer });
+    const part = { ...body, transfer: this.#offer };
+    const frame = encodeTransfer(part);
     if (!this.#events.send(frame)) return false;
     rate.spend(frame.length);
     sending.window.sent(end, frame.length, clock.monotonicMillis());
     sending.place = end;
+    sending.isEnded = isLastPart(part);
+    this.#hasSentAll ||= sending.isEnded;
     return true;
   }
 }
@@ -293,7 +303,8 @@ const reportEveryMillis = 2000;
  * share of the log, because entries of one log have similar lengths throughout.
  */
 export class TransferProgress {
-  readonly #goal: TransferGoal;
+  readonly #index: Index;
+  readonly #fileBytes: number;
   readonly #begun: TransferPlace;
   readonly #clock: Clock;
   readonly #beganAt: number;
@@ -302,8 +313,13 @@ export class TransferProgress {
   #bytes = 0;
 
   /** @param begun what the follower had before. */
-  constructor(goal: TransferGoal, begun: TransferPlace, clock: Clock) {
-    this.#goal = goal;
+  constructor(
+    offer: Pick<SnapshotOffer, 'header' | 'estimatedBytes'>,
+    begun: TransferPlace,
+    clock: Clock,
+  ) {
+    this.#index = offer.header.base.index;
+    this.#fileBytes = offer.estimatedBytes;
     this.#begun = begun;
     this.#place = begun;
     this.#clock = clock;
@@ -327,8 +343,8 @@ export class TransferProgress {
   }
 
   get status(): SnapshotOnItsWay {
-    const { index, fileBytes } = this.#goal;
-    return { index, percent: Math.floor(this.#share(index, fileBytes) * 100) };
+    // The length of the file is an estimate too.
+    return { index: this.#index, percent: Math.min(99, Math.floor(this.#share() * 100)) };
   }
 
   /** Logs the progress, if the last line is old enough. */
@@ -340,10 +356,10 @@ export class TransferProgress {
   }
 
   /** From 0 to 1. */
-  #share(index: Index, fileBytes: number): number {
-    const entriesWanted = index - this.#begun.entriesAfter;
+  #share(): number {
+    const entriesWanted = this.#index - this.#begun.entriesAfter;
     const entriesCame = this.#place.entriesAfter - this.#begun.entriesAfter;
-    const fileWanted = fileBytes - this.#begun.fileOffset;
+    const fileWanted = this.#fileBytes - this.#begun.fileOffset;
     const fileCame = this.#place.fileOffset - this.#begun.fileOffset;
     const entriesShare = entriesWanted <= 0 ? 1 : entriesCame / entriesWanted;
     if (entriesShare === 0) return 0;

@@ -1,7 +1,8 @@
 /**
  * Sends snapshots to followers while this server leads. A transfer begins when the core requests
  * it; a few run at a time, and others wait. It ends when the core sees that the follower continues
- * from the snapshot. Failures are reported to the core after a pause, and it asks again.
+ * from the snapshot. Failures are reported to the core after a pause, and it asks again. After
+ * a broken link the follower's snapshot is kept for a while, so that the next transfer continues it.
  *
  * Invariant: the core learns the result for each follower that it believes to be receiving a
  * snapshot, by itself or by `snapshotFailed`. Otherwise that follower would wait forever.
@@ -15,6 +16,7 @@ import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { Driver } from '../consensus/driver.js';
 import type { Peers } from '../peers.js';
+import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
 import { SnapshotSender, type TransferDeps } from './snapshot-sender.js';
 
 /** How many run at once. Each uses all that the network and this server's disk can give. */
@@ -23,9 +25,8 @@ const atOnceMax = 2;
 /** The pause after a failure, by the follower or by this server, milliseconds. */
 const restMillis = 1000;
 
-/** After a failure the snapshot itself is checked, but at most once in this time, milliseconds,
- * because that reads all of it. */
-const validateEveryMillis = 60_000;
+/** How long a snapshot is kept after its follower's link broke, milliseconds. */
+const unusedMillisMax = 60_000;
 
 /** How often the followers' progress is checked, milliseconds. */
 const lookEveryMillis = 100;
@@ -33,7 +34,7 @@ const lookEveryMillis = 100;
 /** The burst of the rate, milliseconds: so a late turn of the event loop costs nothing. */
 const burstMillis = 50;
 
-export interface SnapshotSendersDeps extends Omit<TransferDeps, 'rate'> {
+export interface SnapshotSendersDeps extends Omit<TransferDeps, 'rate'>, TransferSources {
   readonly core: Pick<RaftCore, 'status'>;
   readonly driver: Pick<Driver, 'snapshotFailed'>;
   readonly peers: Pick<Peers, 'peerOf' | 'member'>;
@@ -53,9 +54,13 @@ export class SnapshotSenders {
   readonly #rate: TokenBucket;
   /** In the order of the requests. */
   readonly #orders = new Map<MemberId, Order>();
+  /** The snapshot of each follower, and when a transfer last used it. */
+  readonly #snapshots = new Map<
+    MemberId,
+    { readonly snapshot: OutgoingSnapshot; usedAt: number }
+  >();
   #tickedAt: number;
   #lookedAt = 0;
-  #validatedAt = Number.NEGATIVE_INFINITY;
   /** Bytes of the transfers that have ended. */
   #bytesBefore = 0;
 
@@ -70,11 +75,8 @@ export class SnapshotSenders {
     this.#tickedAt = deps.clock.monotonicMillis();
   }
 
-  /** The core requests the newest snapshot for a follower. */
+  /** The core requests a snapshot for a follower. */
   order(to: MemberId): void {
-    const index = this.#orders.get(to)?.transfer?.index ?? null;
-    // The log begins after the snapshot that the follower receives, so it needs another one.
-    if (index !== null && index < this.#deps.core.status().baseIndex) this.#end(to, false);
     if (!this.#orders.has(to)) this.#orders.set(to, { transfer: null, peer: null, failedAt: null });
     this.#beginNext();
   }
@@ -91,6 +93,10 @@ export class SnapshotSenders {
     const now = this.#deps.clock.monotonicMillis();
     this.#rate.elapsed(now - this.#tickedAt);
     this.#tickedAt = now;
+    for (const [to, kept] of this.#snapshots) {
+      if (this.#orders.get(to)?.transfer) kept.usedAt = now;
+      else if (now - kept.usedAt >= unusedMillisMax) this.#closeSnapshot(to);
+    }
     if (this.#orders.size === 0) return;
     for (const [to, { transfer, failedAt }] of this.#orders) {
       transfer?.ticked();
@@ -99,9 +105,11 @@ export class SnapshotSenders {
     if (now - this.#lookedAt < lookEveryMillis) return;
     this.#lookedAt = now;
     const { progress } = this.#deps.core.status();
-    for (const [to, { transfer }] of this.#orders) {
+    for (const to of this.#orders.keys()) {
       const { state, match = 0 } = progress.get(to) ?? {};
-      if (state !== 'snapshot') this.#end(to, match >= (transfer?.index ?? 0));
+      if (state === 'snapshot') continue;
+      this.#end(to, match >= (this.#snapshots.get(to)?.snapshot.index ?? 0));
+      this.#closeSnapshot(to);
     }
     this.#beginNext();
   }
@@ -114,15 +122,14 @@ export class SnapshotSenders {
   /** Ends all transfers: this server stops, or does not lead any more. */
   stop(): void {
     for (const to of [...this.#orders.keys()]) this.#end(to, false);
+    for (const to of [...this.#snapshots.keys()]) this.#closeSnapshot(to);
   }
 
   /** The log must keep the entries after this one, or a follower that receives a snapshot needs
    * another one at once (trap 44). Infinity: no transfer is in progress. */
   keepAfter(): Index {
     let least = Number.POSITIVE_INFINITY;
-    for (const { transfer } of this.#orders.values()) {
-      least = Math.min(least, transfer?.index ?? Number.POSITIVE_INFINITY);
-    }
+    for (const { snapshot } of this.#snapshots.values()) least = Math.min(least, snapshot.index);
     return least;
   }
 
@@ -154,10 +161,14 @@ export class SnapshotSenders {
   }
 
   #begin(to: MemberId, order: Order): void {
-    const { peers, transport } = this.#deps;
+    const { peers, transport, refs, clock } = this.#deps;
     const peer = peers.peerOf(to) ?? null;
+    const snapshot =
+      this.#snapshots.get(to)?.snapshot ?? new OutgoingSnapshot(refs.next(), this.#deps);
+    this.#snapshots.set(to, { snapshot, usedAt: clock.monotonicMillis() });
     const transfer = new SnapshotSender(
       this.#nameOf(to),
+      snapshot,
       { ...this.#deps, rate: this.#rate },
       {
         send: (frame) => peer !== null && transport.send(peer, 'snapshot', [frame]),
@@ -174,17 +185,14 @@ export class SnapshotSenders {
     const order = this.#orders.get(to);
     if (order === undefined) return;
     const { clock, log } = this.#deps;
-    const now = clock.monotonicMillis();
+    this.#closeSnapshot(to);
     this.#bytesBefore += order.transfer?.bytes ?? 0;
     order.transfer = null;
-    order.failedAt = now + restMillis;
+    order.failedAt = clock.monotonicMillis() + restMillis;
     // It has that entry, but its answer was lost. While the core waits for the snapshot, each
     // heartbeat checks whether the logs match. An early report would prevent that.
     if (isNeedless) return;
     log.warn({ to: this.#nameOf(to), reason }, 'snapshot not sent');
-    if (now - this.#validatedAt < validateEveryMillis) return;
-    this.#validatedAt = now;
-    this.#deps.snapshots.validateNewest();
   }
 
   #reportFailed(to: MemberId): void {
@@ -197,6 +205,11 @@ export class SnapshotSenders {
     this.#orders.delete(to);
     this.#bytesBefore += transfer?.bytes ?? 0;
     transfer?.end(hasArrived);
+  }
+
+  #closeSnapshot(to: MemberId): void {
+    this.#snapshots.get(to)?.snapshot.close();
+    this.#snapshots.delete(to);
   }
 
   #nameOf(member: MemberId): string {

@@ -10,7 +10,7 @@
  *   peers.json       last known addresses of the others (a cache)
  *   log/             the write-ahead log
  *   store/           the state of the machine at an entry of that log
- *   snapshots/       a snapshot that is being sent, or loaded into a new store
+ *   snapshots/       a snapshot that is to be loaded into a new store
  *   incoming/        a snapshot that another server is sending
  */
 
@@ -426,7 +426,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     assert(engine instanceof LmdbStore, 'a data directory has a store on disk');
     this.store = engine;
     const store = storeScrub(engine, opened.state.store, log);
-    const scrub = new Scrubber(path, { bytesPerSecond }, { disk, checksum, newHash, clock, store });
+    const scrub = new Scrubber(path, { bytesPerSecond }, { disk, checksum, clock, store });
     return { ...opened, scrub };
   }
 

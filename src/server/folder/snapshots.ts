@@ -1,5 +1,5 @@
 /**
- * The state in a data directory: its store, and the files of snapshots that are being transferred.
+ * The state in a data directory: its store, and the files of snapshots that it has received.
  * Both belong to one log: a new log begins without them.
  */
 

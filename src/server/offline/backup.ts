@@ -86,7 +86,7 @@ export async function saveBackup(
   const interrupted = (): void => rmSync(writer.path, { force: true });
   process.once('exit', interrupted);
   try {
-    await pipe(sent.parts, (parts) => writeParts(writer, { ...sent, parts }, reported));
+    await pipe(sent.parts, (parts) => writeParts(writer, parts, reported));
     const summary = await verifyBackup(writer.path, () => {}, plan.directory);
     await wait((done) => writer.settle(done));
     return { ...summary, file };
@@ -113,19 +113,13 @@ export function verifyBackup(
 
 async function writeParts(
   writer: BackupWriter,
-  sent: SentBackup,
+  parts: SentBackup['parts'],
   reported: Reported,
 ): Promise<void> {
-  const { fileBytes } = sent.offer;
-  let hasState = false;
-  for await (const part of sent.parts) {
+  for await (const part of parts) {
     if (part.type === 'entries') await wait((done) => writer.addEntries(part, done));
-    else {
-      if (!hasState) await wait((done) => writer.beginState(fileBytes, done));
-      hasState = true;
-      await wait((done) => writer.addState(part.bytes, done));
-    }
-    // The total size of the entries is not known beforehand.
+    else await wait((done) => writer.addState(part.bytes, done));
+    // The total size is not known beforehand.
     reported(writer.bytes, 0);
   }
   await wait((done) => writer.finish(done));

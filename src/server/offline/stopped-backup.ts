@@ -7,8 +7,6 @@
  * folder changes only what a start would change.
  */
 
-import * as fs from 'node:fs';
-import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { QuorateError } from '../../base/errors.js';
 import { silentLog } from '../../base/log.js';
@@ -17,26 +15,20 @@ import { machineVersions } from '../../machine/versions.js';
 import type { Membership } from '../../raft/types.js';
 import { Applier } from '../../replica/consensus/applier.js';
 import { closeOpened, type OpenedLog } from '../../replica/data-folder.js';
-import { type TransferPart, TransferReader } from '../../replica/snapshot/transfer-reader.js';
-import type { DiskError } from '../../storage/disk/disk.js';
+import {
+  encodeState,
+  OutgoingSnapshot,
+  type TransferPart,
+} from '../../replica/snapshot/outgoing-snapshot.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { type Identity, loadIdentity } from '../../storage/folder/folder-files.js';
 import { type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import { settleLog } from '../../storage/offline/rescue.js';
-import { openSnapshot } from '../../storage/snapshots/snapshot-reader.js';
-import type { SnapshotSource, SnapshotWriter } from '../../storage/snapshots/snapshot-store.js';
-import { beginSnapshot, writeWholeState } from '../../storage/snapshots/snapshot-writer.js';
 import { nodeClock } from '../../transport/api/node-clock.js';
-import { encodeSnapshotHeader } from '../../wire/log/snapshot-codec.js';
-import { StateChunks } from '../../wire/log/state-codec.js';
-import {
-  goalOf,
-  isAllThere,
-  type TransferPart as Part,
-} from '../../wire/peer/transfer-position.js';
+import { isLastPart, type TransferPart as Part } from '../../wire/peer/transfer-position.js';
 import { promised } from '../folder/disk-faults.js';
 import { lockDataFolder } from '../folder/folder-access.js';
-import { newHash, withState } from '../folder/snapshots.js';
+import { withState } from '../folder/snapshots.js';
 import { programVersion } from '../program-version.js';
 import { type BackupSummary, type Reported, saveBackup, wait } from './backup.js';
 
@@ -86,15 +78,20 @@ async function saveMember(
   try {
     const machine = await wholeMachine(opened);
     const server = machine.memberNames().get(memberId) ?? `member ${memberId}`;
-    const source = await stateOf(machine, clusterId, file);
+    const snapshot = new OutgoingSnapshot(1, {
+      store: opened.store,
+      machine,
+      encodeState: () => encodeState(clusterId, machine, opened.snapshots),
+      persistedIndex: () => opened.recovered.lastIndex,
+      clock: nodeClock,
+      log: silentLog,
+    });
     try {
-      const { header, fileBytes, sha256 } = source;
-      const offer = { type: 'offer', transfer: 1, header, fileBytes, sha256 } as const;
-      const parts = partsOf(source, machine, opened);
       const from = { cluster, server, version: programVersion() };
-      return await saveBackup(file, from, { offer, parts }, reported);
+      const sent = { offer: snapshot.offer(1), parts: partsOf(snapshot) };
+      return await saveBackup(file, from, sent, reported);
     } finally {
-      source.close();
+      snapshot.close();
     }
   } finally {
     await new Promise<void>((closed) => closeOpened(opened, closed));
@@ -127,50 +124,21 @@ export async function wholeMachine(opened: OpenedLog): Promise<Machine> {
   return machine;
 }
 
-/** Writes the state to a temporary snapshot file beside the backup, and deletes its name at once.
- * It must never be among the server's own snapshots: its last entries may not be committed. */
-async function stateOf(machine: Machine, clusterId: string, file: string): Promise<SnapshotSource> {
-  const { base, timeMillis, version, rows } = machine.freeze();
-  const whole = path.resolve(`${file}.state.tmp`);
-  const plan = {
-    disk,
-    directory: path.dirname(whole),
-    name: path.basename(whole),
-    header: encodeSnapshotHeader({ clusterId, base, timeMillis, version }),
-    checksum: crc32,
-    newHash,
-    made: (_fileBytes: number, then: () => void) => then(),
-    failedAtEnd: () => {},
-  };
-  try {
-    const writer = await promised<SnapshotWriter>((done) => beginSnapshot(plan, done));
-    await wait((done) => writeWholeState(new StateChunks(rows), writer, done));
-    const deps = { disk, checksum: crc32, newHash };
-    return await promised<SnapshotSource>((done) => openSnapshot(whole, deps, done));
-  } finally {
-    fs.rmSync(whole, { force: true });
-  }
-}
-
 /** The entries with records, then the state, as a running server sends them. */
-async function* partsOf(
-  source: SnapshotSource,
-  machine: Machine,
-  { store }: OpenedWal,
-): AsyncGenerator<Part, void> {
-  const reader = new TransferReader(source, { store, machine, clock: nodeClock, log: silentLog });
-  const goal = goalOf(source);
+async function* partsOf(snapshot: OutgoingSnapshot): AsyncGenerator<Part, void> {
   let place = { entriesAfter: 0, fileOffset: 0 };
-  while (!isAllThere(place, goal)) {
-    const part = await new Promise<TransferPart | null>((resolve, reject) => {
-      reader.read(place, partBytes, (error: DiskError | null, found) => {
-        if (error === null) resolve(found);
+  for (;;) {
+    snapshot.acknowledge(place);
+    const found = await new Promise<TransferPart | null>((resolve, reject) => {
+      snapshot.read(place, partBytes, (error, part) => {
+        if (error === null) resolve(part);
         else reject(new QuorateError('DAMAGED', error.message));
       });
     });
-    if (part === null) continue;
-    place = part.end;
-    yield { ...part.body, transfer: 1 };
+    if (found === null) continue;
+    const part = { ...found.body, transfer: 1 };
+    if (isLastPart(part)) return;
+    place = found.end;
+    yield part;
   }
-  reader.close();
 }

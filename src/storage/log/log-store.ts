@@ -70,8 +70,8 @@ export interface WriteTimes {
 /** Damage that was found while the log was in use. */
 export interface ScrubFinding extends DamagedPlace {
   /** `log`: a start reads the file, and would fail. `records`: the file is kept only for its stream
-   * records. `snapshot`: another snapshot or the log replaces it. */
-  readonly kind: 'log' | 'records' | 'snapshot';
+   * records. */
+  readonly kind: 'log' | 'records';
 }
 
 /** The progress of scrubbing. */

@@ -7,7 +7,7 @@
  *     frame     kind u8 · length of the payload u32 · payload · CRC u32 of the frame so far
  *     about     the first frame: JSON
  *     entries   after u64 · up to u64 · all entries in between that the sender has, as in the log
- *     state     u64: length of the snapshot file that follows the frame; once, after all entries
+ *     state     empty; once, after all entries. A snapshot file follows it, up to the last frame
  *     end       the last frame: entries u64 · SHA-256 of the file up to this frame's head
  */
 
@@ -18,7 +18,7 @@ import { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import { decodeJson, encodeJson } from '../../wire/bytes/json-fields.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
-import type { FramedFile } from '../snapshots/snapshot-format.js';
+import { type FramedFile, frameHeadBytes, frameTailBytes } from '../snapshots/snapshot-format.js';
 
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const backupFrame = { about: 1, entries: 2, state: 3, end: 4 } as const;
@@ -31,10 +31,15 @@ export const backupFile: FramedFile = {
   first: backupFrame.about,
   end: backupFrame.end,
   isPossible: (kind, length) =>
-    kind >= backupFrame.about && kind <= backupFrame.end && length > 0 && length <= frameBytesMax,
+    kind >= backupFrame.about &&
+    kind <= backupFrame.end &&
+    (kind === backupFrame.state ? length === 0 : length > 0 && length <= frameBytesMax),
 };
 
 const hashBytes = 32;
+
+/** Length of the last frame, bytes. */
+export const backupEndBytes = frameHeadBytes + 8 + hashBytes + frameTailBytes;
 
 /** Maximum length of the description, bytes. */
 const aboutBytesMax = 64 * 1024;
@@ -104,13 +109,6 @@ export function decodeBackupEntries(payload: Uint8Array): BackupEntries {
   }
   if (last > upTo) throw new WireError(`entries up to ${last}, not ${upTo}`);
   return { after, upTo, entries };
-}
-
-/** Encodes the payload of the frame before the state. */
-export function encodeStateLength(bytes: number): Uint8Array {
-  const writer = new ByteWriter(8);
-  writer.u64(bytes);
-  return writer.finish();
 }
 
 /** Encodes the payload of the last frame. */

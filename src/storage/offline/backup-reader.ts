@@ -6,7 +6,6 @@
 
 import { toHex } from '../../base/hex.js';
 import type { Entry } from '../../raft/types.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { type DiskError, type DiskFile, type Done, openToRead } from '../disk/disk.js';
@@ -20,6 +19,7 @@ import {
 import type { SnapshotSink } from '../snapshots/snapshot-store.js';
 import {
   type BackupAbout,
+  backupEndBytes,
   backupFile,
   backupFrame,
   decodeAbout,
@@ -90,11 +90,9 @@ class BackupReading extends FrameReading<ReadBackup> {
         return () => this.frame();
       case backupFrame.entries:
         return this.#takeEntries(payload);
-      case backupFrame.state: {
-        const bytes = new ByteReader(payload).u64();
+      case backupFrame.state:
         if (this.#state !== null) throw new WireError('a second state');
-        return () => this.#readState(bytes);
-      }
+        return () => this.#readState();
       default:
         return this.#end(payload);
     }
@@ -115,9 +113,9 @@ class BackupReading extends FrameReading<ReadBackup> {
     };
   }
 
-  #readState(bytes: number): void {
+  #readState(): void {
     const start = this.position;
-    if (start + bytes > this.size) return this.damaged('it ends too early');
+    const bytes = this.size - backupEndBytes - start;
     const part = partOf(this.file, start, (piece) => this.hash.update(piece));
     const admit = (header: SnapshotHeader): SnapshotSink | string => this.#sink.state(header);
     readSnapshotFrom(part, bytes, this.deps, admit, (error, read) => {

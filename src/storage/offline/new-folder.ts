@@ -19,7 +19,6 @@ import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.js';
 import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { SnapshotFiles } from '../snapshots/snapshot-files.js';
 import type { NewHash } from '../snapshots/snapshot-format.js';
-import { writeWholeState } from '../snapshots/snapshot-writer.js';
 import { readBackup } from './backup-reader.js';
 
 /** Parameters of the new folder. */
@@ -100,9 +99,5 @@ function copyEntries(order: NewFolderOrder, segments: ForeignSegments, done: Don
 function writeState(order: NewFolderOrder, done: Done): void {
   const { folder, newHash, log, header, chunks } = order;
   const { disk, checksum, directory } = folder;
-  const files = new SnapshotFiles(directory, { disk, checksum, newHash, log });
-  files.begin(header, (error, writer) => {
-    if (writer === null) done(error);
-    else writeWholeState(chunks, writer, done);
-  });
+  new SnapshotFiles(directory, { disk, checksum, newHash, log }).write(header, chunks, done);
 }

@@ -1,9 +1,8 @@
 /**
  * Checks files of a running server that are no longer written to: all segments but the newest, the
- * archive, snapshots. Then it has the store checked.
- * Most are not read for months, and disks lose data silently. The scrubber
- * reads small pieces at a limited rate, to not slow down the server. It finds the files on disk
- * alone and locks nothing. A file that disappears meanwhile was no longer needed.
+ * archive. Then it has the store checked. Most are not read for months, and disks lose data
+ * silently. The scrubber reads small pieces at a limited rate, to not slow down the server. It finds
+ * the files on disk alone and locks nothing. A file that disappears meanwhile was no longer needed.
  *
  * Invariant: a segment is read only when the next one has its header, which contains the end of
  * this one. From then on no byte of it changes.
@@ -31,9 +30,6 @@ import {
 } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
 import { SegmentAudit } from '../segments/segment-scan.js';
-import { snapshotsFolder } from '../snapshots/snapshot-files.js';
-import type { NewHash } from '../snapshots/snapshot-format.js';
-import { admitAny, readSnapshotFrom } from '../snapshots/snapshot-reader.js';
 
 /** Bytes per read. One takes a fraction of a millisecond of the event loop. */
 const pieceBytes = 256 * 1024;
@@ -64,7 +60,6 @@ export type StoreScrub = (
 export interface ScrubberDeps {
   readonly disk: Disk;
   readonly checksum: Checksum;
-  readonly newHash: NewHash;
   readonly clock: Clock;
   /** @default the store is not scrubbed */
   readonly store?: StoreScrub | undefined;
@@ -124,11 +119,7 @@ export class Scrubber implements Scrub {
       readManifest({ ...this.#deps, directory: log }, (fault, manifest) => {
         const files = error !== null || fault !== null ? [] : this.#segments(names, manifest);
         if (fault !== null) this.#unreadable(`${log}/${manifestName}`, 'log', fault);
-        disk.list(`${this.#directory}/${snapshotsFolder}`, (_error, snapshots) => {
-          const kept = snapshots.filter((name) => name.endsWith('.snapshot'));
-          const steps = [...files, ...kept.map((name) => this.#snapshot(name))];
-          inSequence(steps, () => this.#scrubStore(() => this.#ended(beganAt)));
-        });
+        inSequence(files, () => this.#scrubStore(() => this.#ended(beganAt)));
       });
     });
   }
@@ -226,23 +217,6 @@ export class Scrubber implements Scrub {
     });
   }
 
-  #snapshot(name: string): Step {
-    const path = `${this.#directory}/${snapshotsFolder}/${name}`;
-    return (done) => {
-      this.#open(path, 'snapshot', done, (file, size, close) => {
-        const paced = {
-          path,
-          read: (into: Uint8Array, position: number, read: Parameters<DiskFile['read']>[2]): void =>
-            this.#read(file, into, position, read),
-        };
-        readSnapshotFrom(paced, size, this.#deps, admitAny, (error) => {
-          if (error !== null) this.#unreadable(path, 'snapshot', error);
-          close();
-        });
-      });
-    };
-  }
-
   /** Opens a file. One that no longer exists was not needed any more. */
   #open(
     path: string,
@@ -261,7 +235,7 @@ export class Scrubber implements Scrub {
       const close = (): void => file.close(() => done(this.#listener === null ? stopped : null));
       disk.size(path, (sizeError, size) => {
         if (sizeError === null) return use(file, size, close);
-        // Newer snapshots may have just replaced it.
+        // A compaction may have just removed it.
         if (sizeError.code !== 'ENOENT') this.#unreadable(path, kind, sizeError);
         close();
       });
@@ -286,7 +260,7 @@ export class Scrubber implements Scrub {
         done(error, count);
       });
     };
-    // Small reads, like those of a snapshot's frames, run without a timer in between.
+    // Small reads run without a timer in between.
     if (at - now < 1) this.#readOn(null);
     else this.#timer = clock.after(at - now, () => this.#readOn(null));
   }

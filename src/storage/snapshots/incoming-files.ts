@@ -91,8 +91,8 @@ class IncomingFiles implements IncomingSnapshot {
     const { disk, checksum, directory } = folder;
     const path = `${directory}/${incomingFolder}/${incomingSnapshotName}`;
     readSnapshot(path, { disk, checksum, newHash }, admitAny, (error, read) => {
-      const { sha256, header } = offer;
-      const isSame = read?.sha256 === sha256 && read.header.base.index === header.base.index;
+      const { index, term } = offer.header.base;
+      const isSame = read?.header.base.index === index && read.header.base.term === term;
       if (isSame) return saveIncoming(folder, { offer, archive: this.#segments.ranges }, done);
       const message = `${path}: another snapshot than was offered`;
       const fault = error ?? { code: 'DAMAGED', message };
@@ -154,8 +154,8 @@ function stateFrom(fields: JsonFields): IncomingState {
   };
   const offer = {
     header,
-    fileBytes: fields.counter('fileBytes'),
-    sha256: fields.hex('sha256', 64, 64),
+    id: fields.counter('id'),
+    estimatedBytes: fields.counter('estimatedBytes'),
     committed: fields.counter('committed'),
   };
   return { offer, archive: fields.raw('archive') === null ? null : rangesFrom(fields) };
@@ -208,7 +208,7 @@ export function openIncoming(
       });
     },
     (next) => {
-      if (known?.offer.sha256 === offer.sha256) next(null);
+      if (known?.offer.id === offer.id) next(null);
       else removeAll(disk, [path], () => disk.syncDirectory(incoming, next));
     },
     (next) => findEntries(order, found, known !== null, next),
@@ -225,30 +225,27 @@ export function openIncoming(
   });
 }
 
-/**
- * Deletes an incoming snapshot that is obsolete: this server's own state has reached `upTo`.
- * @param isOpening no transfer is running, so files without a state are deleted too.
- */
+/** See `SnapshotStore.dropIncoming`. Files without a state are deleted too. */
 export function dropIncoming(
   folder: CheckedFolder,
   logDirectory: string,
-  { upTo, isOpening }: { readonly upTo: Index; readonly isOpening: boolean },
-  done: () => void,
+  upTo: Index,
+  done: (isKept: boolean) => void,
 ): void {
   const { disk, directory, checksum } = folder;
   const incoming = `${directory}/${incomingFolder}`;
   loadIncoming(folder, (error, state) => {
-    const isNeeded = state === null ? !isOpening : state.offer.header.base.index > upTo;
-    if (error !== null) return done();
-    if (isNeeded) return done();
+    if (error !== null || (state?.offer.header.base.index ?? 0) > upTo) return done(true);
     disk.list(incoming, (_error, files) => {
       disk.list(logDirectory, (listError, names) => {
-        if (listError !== null) return done();
+        if (listError !== null) return done(true);
         loadManifest({ disk, directory: logDirectory, checksum }, (fault, manifest) => {
-          if (fault !== null) return done();
+          if (fault !== null) return done(true);
           const segments = foreignSegments(names, manifest);
           const paths = segments.map((id) => segmentPath(logDirectory, id));
-          removeAll(disk, [...files.map((name) => `${incoming}/${name}`), ...paths], done);
+          removeAll(disk, [...files.map((name) => `${incoming}/${name}`), ...paths], () =>
+            done(false),
+          );
         });
       });
     });

@@ -18,7 +18,6 @@ import {
 import { ReadAhead } from '../disk/read-ahead.js';
 import {
   decodeEnd,
-  endBytes,
   type FramedFile,
   frameHeadBytes,
   frameKind,
@@ -32,7 +31,7 @@ import {
   snapshotFile,
   validatePreamble,
 } from './snapshot-format.js';
-import type { SnapshotSink, SnapshotSource } from './snapshot-store.js';
+import type { SnapshotSink } from './snapshot-store.js';
 
 /** Dependencies of a reader. */
 export interface SnapshotReadDeps {
@@ -85,23 +84,6 @@ export function readSnapshotFrom(
   done: ReadSnapshotDone,
 ): void {
   new SnapshotReading(file, size, deps, admit).run(done);
-}
-
-/** Reads only the header of a snapshot. Errors as above. */
-function readSnapshotHeader(
-  path: string,
-  deps: SnapshotReadDeps,
-  done: (error: DiskError | null, header: SnapshotHeader | null) => void,
-): void {
-  let found: SnapshotHeader | null = null;
-  const admit = (header: SnapshotHeader): string => {
-    found = header;
-    return 'only its header is wanted';
-  };
-  readSnapshot(path, deps, admit, (error) => {
-    if (found === null) done(error, null);
-    else done(null, found);
-  });
 }
 
 /** Decodes each chunk only to count its rows, and keeps nothing. */
@@ -360,37 +342,4 @@ class SnapshotReading extends FrameReading<ReadSnapshot> {
     const sha256 = toHex(hash);
     return () => this.end({ header, chunks, bytes, rows, fileBytes: this.size, sha256 });
   }
-}
-
-type OpenedDone = (error: DiskError | null, source: SnapshotSource | null) => void;
-
-/** Opens a snapshot for sending. Errors: DAMAGED, NEWER_FORMAT, or the disk's own. */
-export function openSnapshot(path: string, deps: SnapshotReadDeps, done: OpenedDone): void {
-  readSnapshotHeader(path, deps, (headerError, header) => {
-    if (header === null) return done(headerError, null);
-    openToRead(deps.disk, path, (error, file, fileBytes) => {
-      if (file === null) done(error, null);
-      else readHash(file, header, fileBytes, done);
-    });
-  });
-}
-
-function readHash(
-  file: DiskFile,
-  header: SnapshotHeader,
-  fileBytes: number,
-  done: OpenedDone,
-): void {
-  const end = new Uint8Array(endBytes);
-  file.read(end, fileBytes - endBytes - frameTailBytes, (error, count) => {
-    if (error === null && count === endBytes) {
-      const sha256 = toHex(decodeEnd(end).hash);
-      const read: SnapshotSource['read'] = (position, into, then) =>
-        file.read(into, position, then);
-      // It was only read: a failing close loses nothing.
-      return done(null, { header, fileBytes, sha256, read, close: () => file.close(() => {}) });
-    }
-    const fault = error ?? { code: 'DAMAGED', message: `${file.path}: it ends too early` };
-    file.close(() => done(fault, null));
-  });
 }

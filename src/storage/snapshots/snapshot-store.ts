@@ -5,20 +5,11 @@
 
 import type { Entry, Index } from '../../raft/types.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
-import type { DiskError, Done } from '../disk/disk.js';
+import type { StateChunks } from '../../wire/log/state-codec.js';
+import type { Done } from '../disk/disk.js';
 
-/** A snapshot being written. One call at a time. After an error only `abandon` is allowed. */
-export interface SnapshotWriter {
-  /** Adds a chunk of `rows` rows. The next one may be added after `done`. */
-  add(chunk: Uint8Array, rows: number, done: Done): void;
-  /**
-   * Ends the snapshot. After `done` without an error it is on disk under its name, and all older
-   * ones are removed. Only for a state whose last entry is on disk in this server's log.
-   */
-  finish(done: (error: DiskError | null, fileBytes: number) => void): void;
-  /** Deletes the unfinished snapshot. Errors are only logged. */
-  abandon(done: () => void): void;
-}
+/** Makes the chunks of a snapshot. */
+export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
 
 /** Receives the chunks of a snapshot that is being read. */
 export interface SnapshotSink {
@@ -30,28 +21,13 @@ export interface SnapshotSink {
   end(): void;
 }
 
-/** The newest good snapshot, opened for sending. */
-export interface SnapshotSource {
-  readonly header: SnapshotHeader;
-  readonly fileBytes: number;
-  /** SHA-256 in the end of the file, hex. */
-  readonly sha256: string;
-  /** Fills `into` with the file's bytes from `position` on, as far as the file reaches. */
-  read(
-    position: number,
-    into: Uint8Array,
-    done: (error: DiskError | null, count: number) => void,
-  ): void;
-  /** Closes the file, which may then be deleted. */
-  close(): void;
-}
-
 /** A snapshot that another server offers to send. */
 export interface SnapshotOffer {
   readonly header: SnapshotHeader;
-  readonly fileBytes: number;
-  /** As in `SnapshotSource`. */
-  readonly sha256: string;
+  /** Offers with the same id have the same file. */
+  readonly id: number;
+  /** Length of the file, roughly. */
+  readonly estimatedBytes: number;
   /** This server's own entries up to here are committed and on its disk. They are kept. */
   readonly committed: Index;
 }
@@ -76,37 +52,21 @@ export interface IncomingSnapshot {
   close(): void;
 }
 
-/** The snapshots of one server. They exist only while they are transferred or loaded. */
+/** The snapshots of one server. A file exists only while it is received, and until it is loaded. */
 export interface SnapshotStore {
+  /** Encodes a snapshot file, one frame for each step. It touches no disk. */
+  encode(header: SnapshotHeader, chunks: ChunkSource): Iterator<Uint8Array>;
+  /** Whether there is a snapshot at this entry, good or not. */
+  has(index: Index, done: (exists: boolean) => void): void;
   /**
-   * Removes unfinished files of a crash, then reads snapshots, the newest first, until one is good.
-   * One that is damaged or not admitted is skipped and logged. `loaded` is the header of the good
-   * one, or null.
-   * @param admit checks a header before the rest is read. Returns the receiver of the chunks, or
+   * Reads the snapshot at this entry. Errors: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, the sink's or
+   * the disk's own.
+   * @param admit checks the header before the rest is read. Returns the receiver of the chunks, or
    * the reason not to use this snapshot, one line.
    */
-  load(
-    admit: (header: SnapshotHeader) => SnapshotSink | string,
-    done: (loaded: SnapshotHeader | null) => void,
-  ): void;
-  /** Begins a snapshot; one at a time. Its index must be above `newest`. */
-  begin(
-    header: SnapshotHeader,
-    done: (error: DiskError | null, writer: SnapshotWriter | null) => void,
-  ): void;
-  /**
-   * Opens the newest good snapshot for sending. It stays readable until it is closed, even if newer
-   * ones are written. `source` is null when there is none.
-   */
-  openNewest(done: (error: DiskError | null, source: SnapshotSource | null) => void): void;
-  /** Index and length of the newest good snapshot; zeros when there is none. Valid after `load`. */
-  readonly newest: { readonly index: Index; readonly fileBytes: number };
-  /** Whether there is a file of a snapshot, good or not. */
-  hasAny(done: (hasAny: boolean) => void): void;
-  /** Removes all snapshots, and an incoming one that does not go beyond `upTo`. None may be begun
-   * before `done`. */
-  clear(upTo: Index, done: () => void): void;
-  /** Reads the newest snapshot to its end, in the background, after a report that it is damaged. If
-   * it is, it is skipped. */
-  validateNewest(): void;
+  load(index: Index, admit: (header: SnapshotHeader) => SnapshotSink | string, done: Done): void;
+  /** Removes all snapshots but an incoming one. Errors are only logged. */
+  clear(done: () => void): void;
+  /** Removes the incoming snapshot, unless it goes beyond `upTo`. It must not be open. */
+  dropIncoming(upTo: Index, done: (isKept: boolean) => void): void;
 }

@@ -1,7 +1,7 @@
 /**
  * Encodes the channel `snapshot`: type u8 · transfer u64 · body, little-endian. Entries have the
  * same bytes as in the log (entry-codec), and the file is sent as it is. Messages that no correct
- * leader sends are refused: entries out of order or range, and invalid hashes.
+ * leader sends are refused: entries out of order or range.
  */
 
 import { frameBytesMax } from '../../base/limits.js';
@@ -20,19 +20,9 @@ import {
 } from '../log/snapshot-codec.js';
 import type { TransferMessage } from './transfer-messages.js';
 
-/** A SHA-256 in hexadecimal digits. */
-const hashDigits = 64;
 const reasonBytesMax = 1024;
 
-const hashText = text(hashDigits, 'sha256');
 const reasonText = text(reasonBytesMax, 'reason');
-
-const sha256 = checked(
-  hashText,
-  (hash) => /^[0-9a-f]{64}$/.test(hash),
-  'a hash that is no SHA-256',
-);
-const piece = checked(rest, ({ length }) => length > 0, 'an empty piece');
 
 const reason: Format<string> = {
   ...checked(reasonText, isOneLine, 'a reason of more than one line'),
@@ -52,9 +42,9 @@ const entries: Format<readonly Entry[]> = {
 const message = union<TransferMessage, 'type'>(
   'type',
   {
-    offer: { code: 1, body: record({ transfer: u64, fileBytes: u64, sha256, header }) },
+    offer: { code: 1, body: record({ transfer: u64, id: u64, estimatedBytes: u64, header }) },
     entries: { code: 2, body: record({ transfer: u64, after: u64, upTo: u64, entries }) },
-    piece: { code: 3, body: record({ transfer: u64, offset: u64, bytes: piece }) },
+    piece: { code: 3, body: record({ transfer: u64, offset: u64, bytes: rest }) },
     taken: { code: 4, body: record({ transfer: u64, entriesAfter: u64, fileOffset: u64 }) },
     declined: { code: 5, body: record({ transfer: u64, isNeedless: flag, reason }) },
   },

@@ -1,5 +1,5 @@
 /**
- * The messages of the channel `snapshot`. A leader sends its newest snapshot to a follower that
+ * The messages of the channel `snapshot`. A leader sends a snapshot to a follower that
  * needs entries from before the leader's log: first the entries whose records the follower lacks,
  * in the order of the log, then the file. Each frame contains its position, so a lost or late one
  * is noticed. Each answer reports how much is on the follower's disk.
@@ -15,10 +15,10 @@ export type TransferMessage =
       readonly type: 'offer';
       readonly transfer: number;
       readonly header: SnapshotHeader;
-      /** Length of the file, bytes. */
-      readonly fileBytes: number;
-      /** Hash of the file, as its end contains it, hex. */
-      readonly sha256: string;
+      /** Offers with the same id have the same file. */
+      readonly id: number;
+      /** Length of the file, roughly: it is encoded while it is sent. */
+      readonly estimatedBytes: number;
     }
   /** All that the leader has of the entries above `after`, up to `upTo`. */
   | {
@@ -28,7 +28,7 @@ export type TransferMessage =
       readonly upTo: Index;
       readonly entries: readonly Entry[];
     }
-  /** The bytes of the file from `offset` on. */
+  /** The bytes of the file from `offset` on. An empty piece is the end of the transfer. */
   | {
       readonly type: 'piece';
       readonly transfer: number;

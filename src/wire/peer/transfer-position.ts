@@ -4,7 +4,6 @@
  */
 
 import type { Index } from '../../raft/types.js';
-import type { SnapshotHeader } from '../log/snapshot-codec.js';
 import type { TransferMessage } from './transfer-messages.js';
 
 /** A position: everything before it is there. */
@@ -15,36 +14,25 @@ export interface TransferPlace {
   readonly fileOffset: number;
 }
 
-/** The end of a transfer. */
-export interface TransferGoal {
-  readonly index: Index;
-  readonly fileBytes: number;
-}
-
-/** The end of the transfer of a snapshot. */
-export function goalOf(snapshot: { header: SnapshotHeader; fileBytes: number }): TransferGoal {
-  return { index: snapshot.header.base.index, fileBytes: snapshot.fileBytes };
-}
-
 /** A message that carries a part of the snapshot. */
 export type TransferPart = Extract<TransferMessage, { type: 'entries' | 'piece' }>;
 
-/** The position after a part; null: the part does not begin at this one. */
+/** The position after a part; null: the part does not begin at this one.
+ * @param index the last entry of the snapshot */
 export function placeBehind(
   part: TransferPart,
   { entriesAfter, fileOffset }: TransferPlace,
-  { index, fileBytes }: TransferGoal,
+  index: Index,
 ): TransferPlace | null {
   if (part.type === 'entries') {
     if (part.after !== entriesAfter || part.upTo > index) return null;
     return { entriesAfter: part.upTo, fileOffset };
   }
-  const end = part.offset + part.bytes.length;
   const isNext = entriesAfter >= index && part.offset === fileOffset;
-  return isNext && end <= fileBytes ? { entriesAfter, fileOffset: end } : null;
+  return isNext ? { entriesAfter, fileOffset: part.offset + part.bytes.length } : null;
 }
 
-/** Whether this position is the end. */
-export function isAllThere(place: TransferPlace, { index, fileBytes }: TransferGoal): boolean {
-  return place.entriesAfter >= index && place.fileOffset >= fileBytes;
+/** Whether a part is the end of its transfer. */
+export function isLastPart(part: TransferPart): boolean {
+  return part.type === 'piece' && part.bytes.length === 0;
 }
