@@ -21,7 +21,7 @@ import { newHash, SnapshotFixture } from './snapshot-fixture.js';
 import { base, checksum, commands, EventLog, WalFixture } from './wal-fixture.js';
 
 const last = 40;
-const state = leaderSnapshot(last, 5);
+const state = leaderSnapshot(last, { keys: 5 });
 const about = {
   cluster: 'quorate',
   clusterId: 'cluster-1',

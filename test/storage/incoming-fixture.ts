@@ -38,12 +38,12 @@ function leaderEntries(first: Index, last: Index): Entry[] {
 /** A snapshot as a leader has it, and its offer. */
 export function leaderSnapshot(
   index: Index,
-  keys = 50,
+  { keys = 50, term = 3 } = {},
 ): { offer: SnapshotOffer; bytes: Uint8Array } {
   const bench = new Bench();
   for (let i = 0; i < keys; i++) bench.put(`key ${i}`, `value ${i} at ${index}`);
   const frozen = bench.machine.freeze();
-  const at: LogBase = { ...base, index, term: 3 };
+  const at: LogBase = { ...base, index, term };
   const header = { clusterId: 'cluster-1', base: at, timeMillis: 1, version: 1 };
   const frames = encodeSnapshot(header, new StateChunks(frozen.rows), { checksum, newHash });
   const bytes = joinBytes([...frames]);

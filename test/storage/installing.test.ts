@@ -99,10 +99,8 @@ test('a snapshot replaces a log that does not have its last entry; the vote stay
 
 test('a log that has the last entry of the snapshot keeps what is behind it', () => {
   const follower = Follower.bootstrapped();
-  const given = leaderSnapshot(90);
-  const { header } = given.offer;
-  const offer = { ...given.offer, header: { ...header, base: { ...header.base, term: 2 } } };
-  const incoming = follower.take(offer) as IncomingSnapshot;
+  const given = leaderSnapshot(90, { term: 2 });
+  const incoming = follower.take(given.offer) as IncomingSnapshot;
   assert.is(follower.receive(incoming, given.bytes, { last: 90 }), null);
   assert.is(follower.install(), null);
   assert.is(opened(follower), oldLog);
