@@ -22,10 +22,12 @@ import type {
 import { Auth } from './auth/auth.js';
 import { LeaseHolders } from './auth/lease-holders.js';
 import { StoredBytes } from './auth/stored-bytes.js';
+import { WriteRates } from './auth/write-rates.js';
 import { Alarms } from './cluster/alarms.js';
 import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
+import { VersionActive } from './cluster/version-active.js';
 import type { AuthBook, Caller } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
 import type { Alarm, Listings } from './commands/cluster-commands.js';
@@ -36,7 +38,7 @@ import type {
   RecordPlace,
   Reply,
   StreamState,
-  VersionCommand,
+  WriteOnce,
 } from './commands/commands.js';
 import {
   isReadOnly,
@@ -78,28 +80,7 @@ import { RetainedRecords } from './streams/retained-records.js';
 import { StreamTable } from './streams/stream-table.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
-import { firstVersion } from './versions.js';
 import { type ZnodeBook, Znodes } from './znodes/znodes.js';
-
-/** The active version (versions.ts). A snapshot has it in its header, not in a row. */
-class VersionActive implements StatePart<VersionCommand> {
-  version = firstVersion;
-
-  apply({ index, term }: ApplyMeta, command: VersionCommand): Reply {
-    if (command.op === 'checkState') return { kind: 'stateChecked', index, term };
-    // Two leaders may have raised it one after the other. It never falls.
-    this.version = Math.max(this.version, command.version);
-    return { kind: 'versionRaised', version: this.version, index, term };
-  }
-
-  freeze(): FrozenPart {
-    return { rows: [] };
-  }
-
-  restore(): void {}
-
-  restored(): void {}
-}
 
 /** The parts of a machine: one for each kind of state in formats.ts. */
 export class MachineParts implements Readonly<Record<Kind, StatePart>> {
@@ -121,6 +102,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly auth: Auth;
   readonly stored: StoredBytes;
   readonly holders: LeaseHolders;
+  readonly rates = new WriteRates(this);
   readonly timed: readonly Timed[];
   readonly version = new VersionActive();
   timeMillis = 0;
@@ -202,11 +184,17 @@ export class Machine {
     this.#advance(meta);
     const { tag = null } = command as { readonly tag?: SessionTag | null };
     if (tag === null) return this.#perform(meta, command, tag);
-    const { sessions } = this.#parts;
+    const { sessions, rates, store } = this.#parts;
     const admission = sessions.admit(tag);
     if (admission.kind === 'repeat') return admission.reply;
     if (admission.kind === 'refused') return refusedWith(meta, admission.error);
+    const user = this.#callerFor(tag)?.name ?? '';
+    // Like those of the session, this error does not use up the sequence: the client repeats it.
+    const error = user === '' ? null : rates.validate(user, command, meta.timeMillis);
+    if (error !== null) return refusedWith(meta, error);
+    const { writtenBytes } = store;
     const reply = this.#perform(meta, command, tag);
+    if (user !== '') rates.add(user, store.writtenBytes - writtenBytes, meta.timeMillis);
     // An error is stored like any reply: it uses up the sequence, and a repeat must get it too.
     sessions.store(tag, reply);
     return reply;
@@ -346,6 +334,16 @@ export class Machine {
   /** Estimates the memory that the state takes, now and after later changes. */
   weigh(): StateWeight {
     return new StateWeight(this.#all());
+  }
+
+  /** Whether an idempotent write would only get the reply of an earlier one. */
+  isRepeat(command: WriteOnce): boolean {
+    return !this.#parts.idempotency.isNew(command, this.#callerFor(command.tag)?.name);
+  }
+
+  /** Estimated bytes of the idempotency keys and their replies. */
+  get idempotencyBytes(): number {
+    return this.#parts.idempotency.weight.total;
   }
 
   /** Begins to read a range of keys. */
@@ -530,7 +528,9 @@ export class Machine {
       return groups.apply(meta, command, caller !== null && stored.isFull(caller.name));
     }
     const part: StatePart = this.#parts[kindOf.command[command.op]];
-    return part.apply(meta, command as never);
+    const reply = part.apply(meta, command as never);
+    if (command.op === 'setPolicy') this.#parts.store.limitHistory();
+    return reply;
   }
 
   /** Whether `apply` would pass the command on to be executed. It changes nothing. */

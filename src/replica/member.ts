@@ -56,7 +56,7 @@ import { ActivePolicy } from './membership/active-policy.js';
 import { MembershipRunner } from './membership/membership-runner.js';
 import { VersionGate } from './membership/version-gate.js';
 import type { Peers } from './peers.js';
-import { PageHolds } from './reads/page-holds.js';
+import { ReadHolds } from './reads/read-holds.js';
 import { RecordReader } from './reads/record-reader.js';
 import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshot/member-snapshots.js';
 import { isKeepalive, Keepalives, LeaseManager } from './time/lease-manager.js';
@@ -132,7 +132,7 @@ export class Member {
   readonly leaseManager: LeaseManager;
   readonly reads: Reads;
   readonly records: RecordReader;
-  readonly pageHolds: PageHolds;
+  readonly holds: ReadHolds;
   readonly membership: MembershipRunner;
   readonly alarm: DiskAlarm;
   readonly snapshots: MemberSnapshots;
@@ -200,7 +200,7 @@ export class Member {
     const limits = { reach: () => this.alarm.reach, noLeader: () => this.noLeader() };
     this.reads = new Reads(machine.appliedIndex, { driver, refs, ...ports, ...limits });
     this.records = new RecordReader({ machine, core, store });
-    this.pageHolds = new PageHolds(machine.keyChanges, clock);
+    this.holds = new ReadHolds(machine.keyChanges, deps);
     this.membership = this.#makeMembership(newest.configuration);
     const parts = { core, membership: this.membership, requests, machine, store, gossip };
     this.alarm = new DiskAlarm({ self: place.memberId, clock, log, ...parts });
@@ -220,7 +220,7 @@ export class Member {
       this.requests,
       this.leaseManager,
       this.reads,
-      this.pageHolds,
+      this.holds,
       this.membership,
       this.alarm,
       this.versions,

@@ -34,7 +34,12 @@ export class WatchedServer {
 
   constructor(clock: Clock, machine: Machine, error: () => ErrorInfo | null) {
     this.#machine = machine;
-    this.watches = new KeyWatches({ clock, book: () => this.#machine.keyChanges, error });
+    this.watches = new KeyWatches({
+      clock,
+      book: () => this.#machine.keyChanges,
+      renewHold: () => {},
+      error,
+    });
   }
 
   /** An entry of the log is committed, and the machine of all has it. */

@@ -1,6 +1,6 @@
 /**
  * The key-value store beside its plain twin, with hundreds of keys, so that its index has many
- * nodes: whatever is written, deleted and compacted, every past reads as that of the twin, and so
+ * nodes: whatever is written, deleted, ended and compacted, every past reads as that of the twin, and so
  * does a store made of a snapshot, which then goes on in its place. A failure comes with the
  * shortest history that shows it.
  */
@@ -22,21 +22,34 @@ const place = fc.nat({ max: keysMax });
 const writes: fc.Arbitrary<KeyOp> = fc
   .record({ first: place, count: fc.integer({ min: 1, max: 128 }), value: fc.nat({ max: 9 }) })
   .map(({ first, count, value }) => {
-    const puts = Array.from({ length: count }, (_, i) => put(nameOf(first + i), `${value}`));
+    // Keys with lease 1, with lease 2 and without one alternate in runs of `value` keys.
+    const leaseOf = (i: number) => ({ lease: Math.floor(i / (value + 1)) % 3 });
+    const puts = Array.from({ length: count }, (_, i) =>
+      put(nameOf(first + i), `${value}`, leaseOf(i)),
+    );
     return txn([], puts);
   });
 const deletion: fc.Arbitrary<KeyOp> = fc
   .record({ from: place, count: fc.nat({ max: 300 }) })
   .map(({ from, count }) => remove(`${nameOf(from)}..${nameOf(from + count)}`));
 
-type Step = KeyOp | 'restore' | { readonly compactBack: number };
+type Step =
+  | KeyOp
+  | 'restore'
+  | 'sweep'
+  | { readonly compactBack: number }
+  | { readonly lease: number; readonly isPrepared: boolean };
+
+/** The end of a lease is large from 17 keys on, and covers many sections. */
+const smallSizes = { sectionKeys: 32, blockBytes: 2000, commandKeys: 16, deletionKeys: 16 };
 
 const steps: fc.Arbitrary<Step[]> = fc.array(
   fc.oneof(
     { weight: 5, arbitrary: writes },
-    { weight: 5, arbitrary: deletion },
+    { weight: 3, arbitrary: deletion },
     { weight: 1, arbitrary: fc.record({ compactBack: fc.nat({ max: 5 }) }) },
-    { weight: 1, arbitrary: fc.constant('restore' as const) },
+    { weight: 2, arbitrary: fc.constantFrom('restore' as const, 'sweep' as const) },
+    { weight: 2, arbitrary: fc.record({ lease: fc.constantFrom(1, 2), isPrepared: fc.boolean() }) },
   ),
   { maxLength: 40, size: 'max' },
 );
@@ -58,12 +71,15 @@ function checkAll(store: Store, model: KeyModel): void {
 }
 
 test('a store of many keys is as its plain twin, also after a snapshot was restored', () => {
-  const property = fc.property(steps, (history) => {
-    const model = new KeyModel(new Set());
-    let store = new Store();
+  const property = fc.property(steps, fc.boolean(), (history, isSmall) => {
+    const model = new KeyModel(new Set([1, 2]));
+    let store = new Store(isSmall ? smallSizes : 'usual');
     for (const step of history) {
       if (step === 'restore') store = restored(store);
-      else if ('compactBack' in step) {
+      else if (step === 'sweep') store.sweep();
+      else if ('isPrepared' in step) {
+        assert.is(store.endLease(step.lease, step.isPrepared), model.deleteKeysOf(step.lease));
+      } else if ('compactBack' in step) {
         const revision = Math.max(0, model.revision - step.compactBack);
         assert.equal(store.compact(revision), model.compact(revision));
       } else assert.equal(store.perform(step), model.perform(step));

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { Command } from '../../src/machine/commands/commands.js';
 import { FrozenKeys } from '../../src/machine/keys/frozen-keys.js';
 import { Bench, text } from './fixtures.js';
-import { put, remove, txn } from './key-ops.js';
+import { put, range, remove, txn } from './key-ops.js';
 import { Store } from './key-store.js';
 import { stateHash } from './state-hash.js';
 import { timeCheckpoint } from './time-checkpoint.js';
@@ -93,6 +93,58 @@ test('the rows of compacted changes go, unless a reader holds them', () => {
   assert.ok(store.disk.size <= 5, `${store.disk.size} rows are left`);
 });
 
+/** Ways to delete everything in one revision: so many keys of so many bytes, and the limit of the
+ * history in MiB; null: a client compacts. */
+const lastRevisions = [
+  ['many short values', 20_000, 10, null],
+  ['few long values', 20, 100_000, null],
+  ['more than the history may take', 3000, 1000, 1],
+] as const;
+
+for (const [name, count, valueBytes, historyMib] of lastRevisions) {
+  for (const lease of [0, 1]) {
+    test(`a deletion frees its rows though no write follows: ${name}, lease ${lease}`, () => {
+      const store = new Store();
+      const { keys } = store;
+      for (let i = 0; i < count; i++) write(store, `key ${i}`, valueBytes, lease);
+      const revision = keys.revision + 1;
+      store.policy.historyMib = historyMib ?? 512;
+      if (lease === 0) keys.deleteSpan(everyKey);
+      else keys.deleteLeaseKeys(lease);
+      if (lease === 0) assert.is(keys.commit(), revision);
+      if (historyMib === null) store.compact(revision);
+      const numbers = [keys.compactedRevision, keys.historyFrom, keys.revision];
+      assert.equal(numbers, [revision, revision + 1, revision + 1]);
+      const hash = store.hash();
+      const twin = store.restored();
+      twin.sweep();
+      twin.flush();
+      assert.ok(twin.disk.size <= 4, `${twin.disk.size} rows are left`);
+      assert.is(twin.hash(), hash);
+      assert.not.ok('refused' in twin.perform(range('..', { revision })));
+    });
+  }
+}
+
+test('as in etcd, a compacted revision keeps few changes, or one of any size', () => {
+  const store = filled(3000);
+  const { keys } = store;
+  const changes = [
+    () => keys.deleteSpan(everyKey),
+    () => keys.put('long', new Uint8Array(2 * mebibyte), 0),
+    () => keys.delete('long'),
+  ];
+  const kept = changes.map((change) => {
+    change();
+    const revision = keys.commit();
+    keys.compact(revision);
+    store.sweep();
+    assert.equal([keys.revision, keys.sweptRevision], [revision, revision]);
+    return keys.history.end - keys.history.positionOf(revision);
+  });
+  assert.equal(kept, [3000, 1, 1]);
+});
+
 test('keys that are written around those of an ended lease are swept too', () => {
   const store = filled(3000);
   store.keys.deleteLeaseKeys(1);
@@ -126,7 +178,7 @@ test('a change takes as much of the history as docs/client.md says', () => {
     taken(() => store.keys.delete('key')),
   ];
   assert.equal(bytes, [67 + 256, 67 + 256, 67 + 1000]);
-  assert.is(store.keys.historyBytesMax, 512 * mebibyte);
+  assert.is(new Bench().machine.keyHistoryBytesMax, 512 * mebibyte);
 });
 
 test('history that takes too much is compacted, no more of it than must', () => {
@@ -136,6 +188,13 @@ test('history that takes too much is compacted, no more of it than must', () => 
   for (let i = 0; i < 2 * kept; i++) bench.put(`${i % 3}`, 'v'.repeat(2000));
   const { compactedRevision, revision } = bench.machine.keyChanges;
   assert.is(revision - compactedRevision, kept);
+});
+
+test('a lower limit of the history applies at once, because a full store gets no write', () => {
+  const bench = new Bench();
+  for (let i = 0; i < 30; i++) bench.put('key', 'v'.repeat(100_000));
+  bench.apply({ op: 'setPolicy', words: [{ name: 'history-mib', value: '1' }], expectedIndex: 0 });
+  assert.ok(bench.machine.keyHistoryBytes <= mebibyte);
 });
 
 test('a read passes 40,000 later versions of a key in few steps', () => {

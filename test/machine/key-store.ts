@@ -45,6 +45,7 @@ export class Store {
   readonly disk: MemoryStore;
   readonly rows: Rows;
   readonly keys: KeyValues;
+  readonly policy = { historyMib: 512 };
   readonly #sizes: KeySizes | undefined;
   readonly #transactions: KeyTransactions;
 
@@ -52,7 +53,7 @@ export class Store {
     this.#sizes = sizes === 'tiny' ? tinySizes : sizes === 'usual' ? undefined : sizes;
     this.disk = disk;
     this.rows = new Rows(disk);
-    this.keys = new KeyValues({ rows: this.rows, leases }, this.#sizes);
+    this.keys = new KeyValues({ rows: this.rows, leases, policy: this.policy }, this.#sizes);
     this.#transactions = new KeyTransactions(this.keys, { leases } as unknown as TransactionParts);
   }
 
@@ -76,6 +77,14 @@ export class Store {
     assert.ok(reply.kind === 'put' || reply.kind === 'deleted' || reply.kind === 'txn');
     assert.is(reply.revision, this.keys.revision);
     return modelResult(reply);
+  }
+
+  /** Deletes the keys of a lease. Unless its sizes are the usual ones, it sweeps after a preparation.
+   * @returns their number */
+  endLease(lease: number, isPrepared: boolean): number {
+    if (isPrepared) for (const _ of this.keys.prepareLeaseDeletion(lease));
+    if (isPrepared && this.#sizes !== undefined) this.sweep();
+    return this.keys.deleteLeaseKeys(lease).count;
   }
 
   compact(revision: number): ModelResult | 'compacted' {

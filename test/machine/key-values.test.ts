@@ -17,16 +17,18 @@ import { KeyWorld } from './key-world.js';
 
 test('thousands of histories go as those of the plain twin', () => {
   const met = new Map<string, number>();
-  for (let seed = 1; seed <= 2000; seed++) {
+  const meet = (what: string) => met.set(what, (met.get(what) ?? 0) + 1);
+  const run = (seed: number): void => {
     const rng = new Rng(seed);
     const world = new KeyWorld(rng);
+    world.leasedQuarters = 1 + (seed % 3);
     const model = new KeyModel(new Set([1, 2]));
     // The other store has other sections and blocks, and never removes or writes a row.
     const other = new Store();
     let store = new Store('tiny');
     for (let i = rng.below(64); i > 0; i--) {
       world.revision = model.revision;
-      const kind = rng.below(20);
+      const kind = rng.below(21);
       if (kind === 0) {
         const revision = rng.below(model.revision + 2);
         assert.equal(store.compact(revision), model.compact(revision), `seed ${seed}: compact`);
@@ -34,6 +36,8 @@ test('thousands of histories go as those of the plain twin', () => {
         if (rng.below(4) > 0) store.sweep();
       } else if (kind === 2) {
         store.flush();
+      } else if (kind === 3) {
+        meet(endLease(rng, model, [store, other]));
       } else if (kind === 1) {
         const twin = store.restored();
         assert.is(twin.hash(), store.hash(), `seed ${seed}: another state after a snapshot`);
@@ -41,8 +45,7 @@ test('thousands of histories go as those of the plain twin', () => {
       } else {
         const op = world.op();
         const expected = model.perform(op);
-        const what = 'refused' in expected ? expected.refused : expected.kind;
-        met.set(what, (met.get(what) ?? 0) + 1);
+        meet('refused' in expected ? expected.refused : expected.kind);
         assert.equal(other.perform(op), expected);
         assert.equal(store.perform(op), expected, `seed ${seed}: ${JSON.stringify(op)}`);
       }
@@ -51,13 +54,22 @@ test('thousands of histories go as those of the plain twin', () => {
     assert.is(store.hash(), other.hash(), `seed ${seed}: the state depends on the server`);
     checkPast(store, model, `seed ${seed}`);
     checkLeases(store, model, `seed ${seed}`);
-  }
-  const done = ['put', 'deleted', 'range', 'txn'];
+  };
+  for (let seed = 1; seed <= 2000; seed++) run(seed);
+  const done = ['put', 'deleted', 'range', 'txn', 'large lease'];
   const errors = ['DUPLICATE_KEY', 'COMPACTED', 'FUTURE_REVISION', 'LEASE_NOT_FOUND', 'NOT_FOUND'];
   for (const what of [...done, ...errors]) {
     assert.ok((met.get(what) ?? 0) > 200, `the histories have met ${what}: ${met.get(what)}`);
   }
 });
+
+/** Ends a lease, which is large for a tiny store from two keys on. @returns its size */
+function endLease(rng: Rng, model: KeyModel, stores: readonly Store[]): string {
+  const lease = 1 + rng.below(2);
+  const count = model.deleteKeysOf(lease);
+  for (const store of stores) assert.is(store.endLease(lease, rng.below(2) === 0), count);
+  return count > 1 ? 'large lease' : 'small lease';
+}
 
 function checkLeases(store: Store, model: KeyModel, seed: string): void {
   for (const lease of [1, 2]) {

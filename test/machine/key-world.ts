@@ -30,6 +30,8 @@ export class KeyWorld {
   revision = 1;
   /** Leases that are given to keys. */
   leases: readonly number[] = [1, 2, 3];
+  /** So many of four puts have one of them. */
+  leasedQuarters = 1;
 
   /** @param isBounded there are these keys and no others: no range goes on to the last one, and no
    * key is made by a number */
@@ -50,7 +52,7 @@ export class KeyWorld {
   put(): KeyOp {
     const rng = this.#rng;
     const value = rng.below(8) === 0 ? null : text('v'.repeat(rng.below(3)) + rng.below(4));
-    const leased = rng.below(4) === 0 ? this.#of(this.leases) : 0;
+    const leased = rng.below(4) < this.leasedQuarters ? this.#of(this.leases) : 0;
     const lease = rng.below(8) === 0 ? null : leased;
     const op = { op: 'put', key: this.#of(keys), value, lease, prevKv: this.#toss() } as const;
     return !this.#isBounded && rng.below(8) === 0 ? { ...op, sequential: true } : op;

@@ -294,6 +294,18 @@ test('large replies are bounded: for a session by waiting, for all by the least 
   assert.is(swap(newest, 2, 2), 'put');
 });
 
+test('short replies count too, so that all sessions together cannot keep millions', () => {
+  const bench = new Bench();
+  const revoke = { op: 'revokeLease', lease: 1 } as const;
+  for (let count = 0; count < 80; count++) {
+    const session = bench.register();
+    for (let sequence = 1; sequence <= 4096; sequence++) {
+      bench.apply({ ...revoke, tag: tag(session, sequence, 1) });
+    }
+  }
+  assert.ok(bench.machine.sessionCount < 70, `${bench.machine.sessionCount} sessions`);
+});
+
 test('the results of a transaction count as stored bytes, also if they contain no keys', () => {
   const bench = new Bench();
   const session = bench.register();

@@ -42,7 +42,7 @@ function frozenHash(frozen: FrozenState, keysOf: Machine): string {
     { freeze: () => frozen, freezeKeys: () => keysOf.freezeKeys() },
     { monotonicMillis: () => 0, after } as unknown as Clock,
     (found) => {
-      hash = found;
+      hash = found as string;
     },
   );
   for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) turn();

@@ -40,7 +40,7 @@ function restored(machine: Machine): Machine {
 
 test('all that a user may write counts, and at the limit the user can only delete', () => {
   // A stream with four records has this fixed cost besides its name and its data.
-  const streamCost = 1688;
+  const streamCost = 1729;
   const keyCost = 64;
   const limit = streamCost + 2 * keyCost + 20;
   const bench = withUsers(['root', 'ann'], limit);
@@ -86,7 +86,7 @@ test('all that a user may write counts, and at the limit the user can only delet
     storedBytes: limit,
     watches: 3,
   });
-  assert.is(auth.storedBytesOf('ann'), streamCost + keyCost + 16 + 40, 'a record and a run more');
+  assert.is(auth.storedBytesOf('ann'), streamCost + keyCost + 16 + 81, 'an append and a run more');
   bench.apply(changing({ kind: 'deleteUser', user: 'ann' }));
   assert.is(bench.machine.auth.state.limits.get('ann'), undefined);
 });

@@ -68,6 +68,7 @@ function run(seed: number): void {
   for (const tree of trees) tree.put(undefined, newZnode('/', fields, aclWith(1)), model.get('/'));
   const parents = ['/a', '/a!', '/a/b', '/a/b.', '/a/b/é', '/aa'];
   const leaves: string[] = [];
+  let mostHeapBytes = 0;
   const apply = (path: string, data: Uint8Array | undefined): void => {
     for (const tree of trees) change(tree, path, data);
     if (data === undefined) model.delete(path);
@@ -80,7 +81,7 @@ function run(seed: number): void {
   for (const path of parents) apply(path, someData());
   for (let step = 0; step < 1200 || leaves.length > 0; step++) {
     if (step < 1200 && rng.below(4) > 0) {
-      // Long paths fill the ranges soon, so that they have three levels.
+      // Long paths fill the sections soon, so that there are many.
       const parent = rng.below(parents.length);
       const path = `${parents[parent]}/${rng.below(2000)}`.padEnd(
         parent % 3 === 0 ? 0 : 15_000,
@@ -92,6 +93,7 @@ function run(seed: number): void {
       apply(leaves.splice(rng.below(leaves.length), 1)[0] as string, undefined);
     }
     if (rng.below(50) > 0) continue;
+    mostHeapBytes = Math.max(mostHeapBytes, trees[1].heapBytes);
     trees[1].flush();
     const batch = stored.takeBatch();
     store.write(batch.changes, batch.written);
@@ -102,10 +104,8 @@ function run(seed: number): void {
   const rows = [...rowsIn(stored, allTables)];
   assert.equal(rows, [...rowsIn(inMemory, allTables)]);
   assert.ok(rows.length < 50, `${rows.length} rows are left`);
-  assert.ok(
-    rows.some(([key]) => key.startsWith('n\u0002')),
-    'the ranges had three levels',
-  );
+  assert.ok(mostHeapBytes > 40 * 200, 'there were many sections');
+  assert.is(trees[1].heapBytes, 0);
   assert.is(store.openViews, 0);
 }
 

@@ -18,7 +18,7 @@ const watched = {
   file: 'replica/key-watches.test.ts',
   test: 'a large deletion reaches each watch',
 };
-const pages = (test: string) => ({ file: 'replica/page-holds.test.ts', test });
+const pages = (test: string) => ({ file: 'replica/read-holds.test.ts', test });
 const table = (test: string) => ({ file: 'machine/key-transactions.test.ts', test });
 
 /** Rules of keys, each broken. */
@@ -231,7 +231,7 @@ export const keyMutants: readonly Mutant[] = [
     name: 'paused-scan-holds-nothing',
     traps: [],
     file: 'src/machine/keys/key-scan.ts',
-    from: 'this.#release ??= keys.hold(revision || keys.revision);',
+    from: 'this.#release ??= keys.hold(this.#revision + 1);',
     to: '',
     killer: steps,
     why: 'a compaction takes keys out of a long answer',
@@ -302,26 +302,17 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'page-hold-not-taken',
     traps: [],
-    file: 'src/replica/reads/page-holds.ts',
+    file: 'src/replica/reads/read-holds.ts',
     from: 'this.#keys.hold(revision);',
     to: '() => {};',
     killer: pages('a list outlasts a compaction'),
     why: 'a long list of a busy store never ends',
   },
   {
-    name: 'page-hold-outlasts-its-list',
-    traps: [],
-    file: 'src/replica/reads/page-holds.ts',
-    from: 'if (hold.lists === 0) this.#end(revision, hold);',
-    to: '',
-    killer: pages('a list outlasts a compaction'),
-    why: 'each list delays the sweeper',
-  },
-  {
     name: 'page-hold-outlasts-a-pause',
     traps: [],
-    file: 'src/replica/reads/page-holds.ts',
-    from: 'now - hold.usedAt >= pauseMillisMax || ',
+    file: 'src/replica/reads/read-holds.ts',
+    from: 'now - usedAt < pauseMillisMax && ',
     to: '',
     killer: pages('after a pause'),
     why: 'a client that is gone keeps disk space in use',
@@ -329,20 +320,11 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'page-hold-without-an-end',
     traps: [],
-    file: 'src/replica/reads/page-holds.ts',
-    from: ' || now - hold.beganAt >= totalMillisMax',
+    file: 'src/replica/reads/read-holds.ts',
+    from: ' && now - currentAt < totalMillisMax',
     to: '',
     killer: pages('after five minutes'),
     why: 'a slow client fills the disk',
-  },
-  {
-    name: 'page-hold-ended-by-the-server',
-    traps: [],
-    file: 'src/replica/reads/local-reads.ts',
-    from: ' && !op.local?.isHeld',
-    to: '',
-    killer: pages('does not end with another list'),
-    why: "a long range of an etcd client ends another client's list",
   },
   {
     name: 'page-hold-serves-any-read',

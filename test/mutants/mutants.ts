@@ -36,6 +36,7 @@ import { queueMutants } from './queue-mutants.js';
 import { readerMutants } from './reader-mutants.js';
 import { replicaMutants } from './replica-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
+import { retentionMutants } from './retention-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
 import { storageMutants } from './storage-mutants.js';
@@ -78,6 +79,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...clusterMutants,
   ...spaceMutants,
+  ...retentionMutants,
   ...storeMutants,
   ...cliMutants,
   ...argumentMutants,

@@ -43,7 +43,7 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-ranges-not-flushed',
     file: tree,
-    from: 'this.#ranges.flush();',
+    from: 'this.#sections.flush();',
     to: '',
     killer: { file: 'machine/znode-tree.test.ts', test: 'no result depends' },
     why: 'after a restart, a server has other totals than the rest',

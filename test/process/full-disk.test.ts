@@ -153,7 +153,6 @@ soak('a server whose disk is full of keys starts again, and deleting them frees 
     await servers.start(server);
     const client = await servers.client({ timeoutMillis: 3000 });
     const acknowledged: number[] = [];
-    await client.put('last', '');
     const error = await fill(client, acknowledged, (number) => {
       return client.put(`key/${number}`, record(number));
     });
@@ -165,10 +164,8 @@ soak('a server whose disk is full of keys starts again, and deleting them frees 
       const found = await again.get(`key/${number}`);
       assert.ok(Buffer.from(record(number)).equals(found?.value ?? Buffer.of()), `key ${number}`);
     }
-    await again.delete({ prefix: 'key/' });
-    // A compaction keeps the rows of its own revision, so it takes a later one.
     const from = server.lines.length;
-    await again.compact((await again.delete('last')).revision);
+    await again.compact((await again.delete({ prefix: 'key/' })).revision);
     await server.says('the store has given space back', { from, millis: 60_000 });
     await again.put('space', 'again');
   } finally {

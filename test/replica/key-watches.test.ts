@@ -82,6 +82,50 @@ test('trap 54: a compaction takes nothing from who is up to date', () => {
   assert.is(stage.machine.keyChanges.sweptRevision, 601, 'and then it is swept out');
 });
 
+test('trap 54: a large revision outlasts its compaction only for who is receiving it', () => {
+  const stage = new WatchStage();
+  const { machine } = stage;
+  for (let i = 0; i < 3000; i++) stage.put(`a${i}`, 'v'.repeat(400));
+  const revision = machine.revision + 1;
+  const client = stage.client();
+  const request = { end: Buffer.from('b'), revision, credit: 1 };
+  const [slow, stalled] = [client.watch(1, 'a', request), client.watch(2, 'a', request)];
+  stage.clock.settle();
+  stage.apply(remove('a..b'));
+  stage.clock.settle();
+  stage.compact(revision);
+  const pass = (millis: number): void => {
+    stage.clock.settle();
+    stage.clock.pass(millis);
+    stage.holds.ticked();
+    while (machine.sweep());
+  };
+  pass(29_000);
+  client.watches.grant(1, 1e9);
+  pass(1000);
+  assert.equal([slow.error, slow.changes.length], [null, 3000]);
+  client.watches.grant(2, 1e9);
+  const late = client.watch(3, 'a', request);
+  const current = client.watch(4, 'a', { revision: machine.revision });
+  stage.clock.settle();
+  for (const { error } of [stalled, late]) {
+    assert.equal([error?.code, error?.expected], ['COMPACTED', revision + 1]);
+  }
+  assert.is(current.error, null);
+});
+
+test('trap 54: who is up to date is told if the server has ended its hold', () => {
+  const stage = new WatchStage();
+  const live = stage.client().watch(1, 'a');
+  stage.clock.settle();
+  for (let i = 0; i < 600; i++) stage.put('a', `${i}`);
+  stage.compact(601);
+  stage.machine.keyChanges.endHoldsBefore(601);
+  while (stage.machine.sweep());
+  stage.clock.settle();
+  assert.equal([live.error?.code, live.changes], ['COMPACTED', []]);
+});
+
 test('trap 54: a watch of the future hears nothing before, and takes nobody along', () => {
   const stage = new WatchStage();
   const client = stage.client();

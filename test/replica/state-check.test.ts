@@ -147,7 +147,7 @@ test('a state is hashed as it was, a little at a time, while the machine goes on
   const bench = new Bench();
   for (let i = 0; i < 30_000; i++) bench.put(`key ${i}`, 'a value of some length, as values are');
   const clock = new HandClock();
-  const hashes: string[] = [];
+  const hashes: (string | null)[] = [];
   const begin = (): StateHashing => {
     return new StateHashing(bench.machine, clock, (hash) => void hashes.push(hash));
   };

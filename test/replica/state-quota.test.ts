@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Order } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import {
   type DiskSpace,
@@ -13,6 +14,7 @@ import {
 } from '../../src/replica/health/state-quota.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, text } from '../machine/fixtures.js';
+import { consume, replyOf, untagged, type Way, waysToStore } from '../machine/ways-to-store.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 
@@ -44,6 +46,15 @@ class Stage {
     this.quota.ticked();
     const admission = this.quota.admit(encodeCommand(command));
     return admission.ok ? null : admission.error.code;
+  }
+
+  /** Applies a command if the quota admits it. @returns whether both have succeeded */
+  execute(order: Order | Command): boolean {
+    this.quota.ticked();
+    const admission = this.quota.admit(encodeCommand(untagged(order)));
+    if (!admission.ok) return false;
+    admission.value?.();
+    return this.bench.apply(untagged(order)).kind !== 'refused';
   }
 }
 
@@ -81,6 +92,59 @@ test('it is told from four fifths on; at the bound only what frees passes', () =
     'the data is close to its limit',
     'the data is far from its limit again',
   ]);
+});
+
+const small = { total: 300_000, heap: 300_000 };
+
+const users: Way = {
+  store: (n) => [{ op: 'changeAuth', change: { kind: 'addUser', user: `${n}`, hash: null } }],
+  free: ({ auth }) =>
+    [...auth.state.users.entries()].map(([user]) => {
+      return { op: 'changeAuth', change: { kind: 'deleteUser', user } };
+    }),
+};
+const history: Way = {
+  store: () => [{ ...put, value: new Uint8Array(50_000) }],
+  free: ({ revision }) => [{ op: 'compactKeys', revision }],
+};
+
+for (const [name, { store, free }] of Object.entries({ ...waysToStore, users, history })) {
+  test(`the quota stops it, and an operator gets out of the full store: ${name}`, () => {
+    const stage = new Stage(small);
+    const { machine } = stage.bench;
+    for (let n = 0; store(n, machine).every((order) => stage.execute(order)); n++) {
+      assert.ok(machine.weigh().now.total < 2 * small.total, 'it is not stopped');
+    }
+    assert.is(stage.validate(put), 'STATE_FULL');
+    assert.ok(free(machine).every((order) => stage.execute(order)));
+    assert.equal([stage.validate(put), stage.quota.line], [null, null]);
+  });
+}
+
+test('idempotency keys cannot fill the quota, and a repeat is always answered', () => {
+  const stage = new Stage(small);
+  const done = [0, 1, 2, 3, 4, 3].map((n) => {
+    stage.execute({ op: 'compactKeys', revision: stage.bench.machine.revision });
+    return stage.execute(replyOf(n));
+  });
+  assert.equal([done, stage.validate(put)], [[true, true, true, true, false, true], null]);
+});
+
+test('a consumer can begin to empty a queue that has filled the quota', () => {
+  const stage = new Stage(small);
+  stage.bench.apply({ ...append, records: [new Uint8Array(small.total)] });
+  const taking = consume('g', 1);
+  const orders: readonly Order[] = [
+    { op: 'grantLease', lease: 1, ttlMillis: 1000 },
+    taking,
+    consume('further', 1),
+    { ...taking, acknowledged: [1], trims: true },
+  ];
+  assert.equal(
+    orders.map((order) => stage.execute(order)),
+    [true, true, false, true],
+  );
+  assert.is(stage.validate(put), null);
 });
 
 const grant: Command = { op: 'grantLease', tag: null, lease: 0, ttlMillis: 60_000 };

@@ -9,6 +9,7 @@ import type { KeyValue, WriteOp } from '../../src/machine/commands/key-commands.
 import { liveOf } from '../../src/machine/keys/key-index.js';
 import type { Machine } from '../../src/machine/machine.js';
 import type { ClientWatches, WatchListener } from '../../src/replica/api.js';
+import { ReadHolds } from '../../src/replica/reads/read-holds.js';
 import { KeyWatches } from '../../src/replica/watches/key-watches.js';
 import type { WatchRequest, WatchRow } from '../../src/wire/client/client-messages.js';
 import { Bench, text } from '../machine/fixtures.js';
@@ -140,7 +141,9 @@ export class WatchStage {
   readonly compactions = new Set<number>();
   /** What the watches read. */
   machine: Machine = this.bench.machine;
+  readonly holds = new ReadHolds(this.machine.keyChanges, { clock: this.clock });
   readonly watches = new KeyWatches({
+    renewHold: (revision) => this.holds.renew(revision),
     clock: this.clock,
     book: () => this.machine.keyChanges,
     error: () => null,

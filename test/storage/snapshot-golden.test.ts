@@ -30,7 +30,7 @@ const rows: readonly StateRow[] = [
   { kind: 'leaseTime', uptimeMillis: 80_000, leaseMillis: 70_000, lastGiven: 15, unchecked: 7 },
   { kind: 'lease', id: 7, ttlMillis: 10_000, endMillis: 75_000, isExtended: true },
   { kind: 'lease', id: 15, ttlMillis: 9000, endMillis: null, isExtended: false },
-  { kind: 'keys', revision: 9, compactedRevision: 8, live: 1, changes: 1 },
+  { kind: 'keys', revision: 9, compactedRevision: 8, historyFrom: 8, live: 1, changes: 1 },
   { kind: 'session', id: 11, nextSequence: 6, firstKept: 5 },
   {
     kind: 'reply',

@@ -73,6 +73,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     kind: fc.constant('keys' as const),
     revision: counter,
     compactedRevision: counter,
+    historyFrom: counter,
     live: counter,
     changes: counter,
   }),

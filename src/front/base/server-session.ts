@@ -99,6 +99,7 @@ export class ServerSession {
   #bytes = 0;
   #underWay = 0;
   #isPaused = false;
+  #pauseMillis = pauseMillis;
   #isStopped = false;
 
   /** @param of see `forCaller` */
@@ -221,6 +222,8 @@ export class ServerSession {
     this.#isPaused = true;
     if (outcome.ok) {
       if (error.code === 'SESSION_EXPIRED') this.#session = 0;
+      // Each attempt that gets this far is an entry of the log.
+      this.#pauseMillis = Math.max(this.#pauseMillis, error.retryAfterMillis ?? 0);
       if (this.#clock.monotonicMillis() >= write.deadline) this.#fail(write, overloaded);
       return;
     }
@@ -231,7 +234,7 @@ export class ServerSession {
   #cameBack(): void {
     this.#underWay -= 1;
     if (!this.#isPaused) this.#pump();
-    else if (this.#underWay === 0) this.#clock.after(pauseMillis, () => this.#resume());
+    else if (this.#underWay === 0) this.#clock.after(this.#pauseMillis, () => this.#resume());
   }
 
   /** Nothing is under way: sends the open writes again. */
@@ -240,6 +243,7 @@ export class ServerSession {
     const open = this.#sent.drain();
     const hasGap = open.some(({ answer }) => answer === null);
     this.#isPaused = false;
+    this.#pauseMillis = pauseMillis;
     if (this.#session === 0 || hasGap) this.#renumber(open);
     else for (const write of open) this.#sent.push(write);
     // Counted as one more, so that an error within a call does not end the round early.

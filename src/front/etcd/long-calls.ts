@@ -48,7 +48,7 @@ export class LongCalls {
       try {
         slice();
       } catch (error) {
-        // A snapshot has replaced the store that the call reads.
+        // A snapshot has replaced the store that the call reads, or its hold has ended.
         if (!(error instanceof QuorateError)) throw error;
         call.fail(etcdError(error));
         stop();

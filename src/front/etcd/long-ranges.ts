@@ -22,7 +22,7 @@ import { keyValue } from './key-requests.js';
 const keyBytes = 32;
 
 /** A page is the server's own read, with the limits of a reply. */
-const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0, isHeld: true };
+const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0 };
 
 /** A range that is being answered. */
 interface LongRange {

@@ -65,7 +65,7 @@ export function withWholeRanges<Result extends KeyResult>(
     const next = cut[whole.size];
     if (next === undefined) return finish();
     const { range, found } = next;
-    const local = { ...left, changes: range.revision === 0 ? next.changes : 0, isHeld: true };
+    const local = { ...left, changes: range.revision === 0 ? next.changes : 0 };
     replica.readKeys(
       { ...range, revision: range.revision || before, local, page: 'next' },
       'stale',

@@ -76,6 +76,7 @@ interface AuthParts {
   readonly groups: Pick<Groups, 'heldBy'>;
   readonly znodes: Pick<ZnodeBook, 'sessions'>;
   readonly idempotency: { forget(user: string): void };
+  readonly rates: { forget(user: string): void };
 }
 
 /** See the head of the file. */
@@ -105,7 +106,10 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
     if (fault === null) {
       this.#state = draft;
       this.#rights.clear();
-      if (change.kind === 'deleteUser') this.#parts.idempotency.forget(change.user);
+      if (change.kind === 'deleteUser') {
+        this.#parts.idempotency.forget(change.user);
+        this.#parts.rates.forget(change.user);
+      }
     }
     return { kind: 'authChanged', fault, index, term };
   }

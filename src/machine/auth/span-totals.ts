@@ -6,8 +6,9 @@
  * no part of the state, and servers may measure at different times.
  */
 
+import { firstIndex } from '../../base/search.js';
 import type { ByteText } from '../commands/byte-text.js';
-import { type KeySpan, SpanSet } from '../keys/key-span.js';
+import type { KeySpan } from '../keys/key-span.js';
 
 /** Things with names and sizes, such as keys. */
 export interface Sized {
@@ -15,16 +16,14 @@ export interface Sized {
   textOf(name: string): ByteText;
   /** Bytes; 0: it does not exist. */
   sizeOf(name: string): number;
-  /** Passes each name in these spans to `take` once, and perhaps others. */
-  each?(spans: readonly KeySpan[], take: (name: string, bytes: number) => void): void;
-  /** The total of a span. It is used instead of `each`. */
-  measure?(span: KeySpan): number;
+  /** The sum of the sizes in a span. */
+  measure(span: KeySpan): number;
 }
 
 interface Total {
   readonly span: KeySpan;
-  bytes: number;
-  isMeasured: boolean;
+  /** Null: it is not measured. */
+  bytes: number | null;
 }
 
 /** See the head of the file. */
@@ -44,8 +43,7 @@ export class SpanTotals {
   /** From now on, only these spans have totals. Call it between two changes. */
   track(spans: readonly KeySpan[]): void {
     this.settle();
-    const totalOf = (span: KeySpan): Total =>
-      this.#totals.get(idOf(span)) ?? { span, bytes: 0, isMeasured: false };
+    const totalOf = (span: KeySpan): Total => this.#totals.get(idOf(span)) ?? { span, bytes: null };
     this.#totals = new Map(spans.map((span) => [idOf(span), totalOf(span)]));
     this.#borders = [...new Set(spans.flatMap(({ from, end }) => [from, end ?? from]))].sort();
     this.#covering = this.#borders.map(() => []);
@@ -59,8 +57,7 @@ export class SpanTotals {
   /** Must be called before the size of a name changes. @param name null: any number of them */
   readonly touch = (name: string | null): void => {
     if (name === null) {
-      for (const total of this.#totals.values())
-        Object.assign(total, { bytes: 0, isMeasured: false });
+      for (const total of this.#totals.values()) total.bytes = null;
       return;
     }
     if (this.#touched.has(name) || this.#totalsOf(name).length === 0) return;
@@ -72,7 +69,7 @@ export class SpanTotals {
     if (this.#touched.size === 0) return;
     for (const [name, before] of this.#touched) {
       const growth = this.#sized.sizeOf(name) - before;
-      for (const total of this.#totalsOf(name)) if (total.isMeasured) total.bytes += growth;
+      for (const total of this.#totalsOf(name)) if (total.bytes !== null) total.bytes += growth;
     }
     this.#touched.clear();
   }
@@ -81,19 +78,8 @@ export class SpanTotals {
   of(span: KeySpan): number {
     this.settle();
     const total = this.#totals.get(idOf(span)) as Total;
-    if (total.isMeasured) return total.bytes;
-    if (this.#sized.measure === undefined) this.#measure();
-    else Object.assign(total, { bytes: this.#sized.measure(span), isMeasured: true });
+    total.bytes ??= this.#sized.measure(span);
     return total.bytes;
-  }
-
-  /** Measures all new spans in one pass. */
-  #measure(): void {
-    const fresh = [...this.#totals.values()].filter(({ isMeasured }) => !isMeasured);
-    this.#sized.each?.(new SpanSet(fresh.map(({ span }) => span)).spans, (name, bytes) => {
-      for (const total of this.#totalsOf(name)) if (!total.isMeasured) total.bytes += bytes;
-    });
-    for (const total of fresh) total.isMeasured = true;
   }
 
   #totalsOf(name: string): readonly Total[] {
@@ -102,13 +88,7 @@ export class SpanTotals {
 
   /** The last border at a name or before it; −1: there is none. */
   #placeOf(text: ByteText): number {
-    let low = 0;
-    for (let high = this.#borders.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if ((this.#borders[middle] as ByteText) <= text) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
+    return firstIndex(this.#borders.length, (at) => (this.#borders[at] as ByteText) > text) - 1;
   }
 }
 

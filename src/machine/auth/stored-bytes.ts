@@ -16,7 +16,7 @@ import { weightOf } from '../formats.js';
 import type { Groups } from '../groups/groups.js';
 import type { Idempotency } from '../idempotency/idempotency.js';
 import { storedBytesOf } from '../keys/key-sections.js';
-import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
+import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import { bytesOf } from '../keys/key-version.js';
 import type { Streams } from '../streams/streams.js';
@@ -97,7 +97,7 @@ export class StoredBytes {
   }
 
   #storesData(command: Command | WriteOp): boolean {
-    if (command.op !== 'changeStream') return storesData(command);
+    if (command.op !== 'changeStream' && command.op !== 'editZnodes') return storesData(command);
     return weightOf(command, (name) => this.#parts.streams.find(name) !== undefined) === 'adds';
   }
 
@@ -154,8 +154,13 @@ function streamsOf({ streams }: Parts): Sized {
   return {
     textOf,
     sizeOf,
-    each: (_, take) => {
-      for (const name of streams.names('')) take(name, sizeOf(name));
+    measure: (span) => {
+      let bytes = 0;
+      // Beyond ASCII, streams are in another order than spans.
+      for (const name of streams.names(commonAsciiOf(span))) {
+        if (isWithin(textOf(name), span)) bytes += sizeOf(name);
+      }
+      return bytes;
     },
   };
 }
@@ -165,9 +170,7 @@ function groupsOf({ groups }: Parts): Sized {
   return {
     textOf: (id) => textOf(id.slice(0, id.indexOf('\n'))),
     sizeOf: (id) => groups.bytesOf(id),
-    each: (_, take) => {
-      for (const id of groups.ids()) take(id, groups.bytesOf(id));
-    },
+    measure: (span) => groups.bytesOfAll((name) => isWithin(textOf(name), span)),
   };
 }
 
@@ -178,6 +181,13 @@ function znodesOf({ znodes }: Parts): Sized {
     sizeOf: (path) => sizeOf(znodes.tree.find(path)),
     measure: (span) => znodes.tree.bytesIn(span),
   };
+}
+
+/** The characters of ASCII with which all names of a span begin. */
+function commonAsciiOf({ from, end }: KeySpan): string {
+  let length = 0;
+  while (from.charCodeAt(length) < 0x80 && from[length] === end?.[length]) length += 1;
+  return from.slice(0, length);
 }
 
 function textOf(name: string): string {

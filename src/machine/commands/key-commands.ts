@@ -154,15 +154,14 @@ export interface RangeOp extends KeyRange {
   readonly local?: LocalRange;
 }
 
-/** Reads more than a reply can hold, or the store as a range in a transaction has seen it. */
+/** Reads more than a reply can hold, or the store as a range in a transaction has seen it. The
+ * reader holds its revision itself. */
 export interface LocalRange {
   /** Replace the limits of a reply. */
   readonly keysMax: number;
   readonly bytesMax: number;
   /** So many changes of the revision after `revision` count too. */
   readonly changes: number;
-  /** The reader holds its revision itself. @default the server holds that of a page */
-  readonly isHeld?: boolean;
 }
 
 /** A condition of a transaction: every key of the range must meet it. If the range has no keys,

@@ -10,11 +10,10 @@ import sortedBTree from 'sorted-btree';
 import { u64 } from '../../wire/bytes/format.js';
 import type { GroupName, GroupState } from '../commands/group-commands.js';
 import type { GroupHeadRow, GroupRow, HeldRecord, OpenSetState } from '../snapshot/state-rows.js';
+import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';
 import { numberInKey } from '../store/tables.js';
 import {
-  decoded,
-  encoded,
   firstRows,
   keyOf,
   restAt,
@@ -62,7 +61,7 @@ class OpenSet {
 
   /** Adds a record that it does not have. */
   add(seq: number, deliveries: number): void {
-    this.#rows.put(keyOf(this.#owner, this.#section, seq), encoded(u64, deliveries));
+    this.#rows.put(keyOf(this.#owner, this.#section, seq), encodeRow(u64, deliveries));
     this.#size += 1;
     this.#first = Math.min(this.first, seq);
   }
@@ -70,7 +69,7 @@ class OpenSet {
   /** The deliveries of a record; null: it is not here. */
   get(seq: number): number | null {
     const value = seq < this.first ? null : this.#rows.get(keyOf(this.#owner, this.#section, seq));
-    return value === null ? null : decoded(u64, value);
+    return value === null ? null : decodeRow(u64, value);
   }
 
   /** Deletes a record that it has. */

@@ -83,12 +83,18 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
     return { heap, total: heap + this.#rowBytes };
   }
 
-  /** The ids of all groups: the name of the group, a line break, and the name of its stream. */
-  *ids(): Generator<string> {
-    for (const groups of this.#byStream.values()) yield* Array.from(groups.values(), idOf);
+  /** Estimated bytes of the groups with the wanted names, in all streams. */
+  bytesOfAll(isWanted: (name: string) => boolean): number {
+    let bytes = 0;
+    for (const groups of this.#byStream.values()) {
+      for (const [name, group] of groups)
+        if (isWanted(name)) bytes += group.heapBytes + group.rowBytes;
+    }
+    return bytes;
   }
 
-  /** Estimated bytes that the group with this id takes; 0: it does not exist. */
+  /** Estimated bytes that a group takes; 0: it does not exist.
+   * @param id its name, a line break, and the name of its stream */
   bytesOf(id: string): number {
     const [name = '', stream = ''] = id.split('\n');
     const group = this.#find({ stream, group: name });

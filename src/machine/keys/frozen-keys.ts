@@ -19,20 +19,31 @@ import type { KeyVersion } from './key-version.js';
 const sortedBytesMax = 32 * 1024 * 1024;
 const sortedKeyCost = 80;
 
-/** Call `done` when it is not needed any more: until then no compacted change is removed. */
+/** Call `done` when it is not needed any more: until then it holds the history. After each pause,
+ * check `isLost` before you read on. */
 export class FrozenKeys {
   readonly revision: number;
   readonly compactedRevision: number;
+  /** See `KeyValues.historyFrom`. */
+  readonly historyFrom: number;
   readonly reader: KeyReader;
   readonly done: () => void;
+  readonly #keys: KeyValues;
   readonly #history: KeyValues['history'];
 
   constructor(keys: KeyValues) {
     this.revision = keys.revision;
     this.compactedRevision = keys.compactedRevision;
+    this.historyFrom = keys.historyFrom;
     this.reader = keys.reader;
+    this.#keys = keys;
     this.#history = keys.history;
-    this.done = keys.hold(keys.compactedRevision);
+    this.done = keys.hold(keys.historyFrom);
+  }
+
+  /** Whether the server has ended its hold, and removed rows that it needs. */
+  get isLost(): boolean {
+    return this.#keys.sweptRevision > this.historyFrom;
   }
 
   /** The keys at a revision, in their order. */
@@ -89,7 +100,7 @@ export class FrozenKeys {
       return rowBytes + key.length + version.valueBytes;
     };
     for (const version of this.keysAt(this.revision)) yield add(version);
-    for (const { now, previous } of this.changes(this.compactedRevision, this.revision)) {
+    for (const { now, previous } of this.changes(this.historyFrom, this.revision)) {
       // A new value is either live or the previous one of a later change.
       digest.text(now.key);
       digest.number(now.modRevision);

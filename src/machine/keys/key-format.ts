@@ -429,7 +429,13 @@ const rows: RowFormats<KeyRow> = {
   keys: {
     code: 13,
     place: 'once',
-    body: record({ revision: u64, compactedRevision: u64, live: u64, changes: u64 }),
+    body: record({
+      revision: u64,
+      compactedRevision: u64,
+      historyFrom: u64,
+      live: u64,
+      changes: u64,
+    }),
   },
   revisionGap: { code: 15, body: record({ after: u64, before: u64 }) },
 };

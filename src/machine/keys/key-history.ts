@@ -9,6 +9,7 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import { Queue } from '../../base/queue.js';
+import { firstIndex } from '../../base/search.js';
 import { StoreDamageError } from '../../base/store.js';
 import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import { ByteWriter } from '../../wire/bytes/byte-writer.js';
@@ -259,18 +260,6 @@ function costOf(entry: HistoryEntry): number {
   const { key, inline } = entry.now;
   const replacedBytes = liveOf(entry.previous)?.valueBytes ?? 0;
   return changeCost + key.length + (inline?.length ?? 0) + replacedBytes;
-}
-
-/** Returns the first of `length` indexes for which `holds` is true, or `length`. If it is true for
- * one, it must be true for all later ones. */
-function firstIndex(length: number, holds: (index: number) => boolean): number {
-  let low = 0;
-  for (let high = length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 // ---- the format of a block: its entries, each after the number of its kind ----

@@ -15,12 +15,12 @@ import { StoreDamageError } from '../../base/store.js';
 import { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import type { ByteText } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
+import { overlap, shortestAbove } from '../store/sections.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 import {
   deletedBy,
   KeySections,
   type KeyTotals,
-  overlap,
   type RangeTombstone,
   type Section,
   sizeOf,
@@ -68,7 +68,8 @@ export class KeyIndex {
 
   /** Reads the sections of a restored store. */
   load(): void {
-    this.#totals = this.sections.load();
+    const { count, bytes } = this.sections.load();
+    this.#totals = { count, bytes };
   }
 
   /** The newest version of a key; null: it has no row. */
@@ -253,12 +254,4 @@ const allKeys = withPrefix(table.keys);
 
 function rowsOf({ from, end }: KeySpan): RowSpan {
   return { from: table.keys + from, end: end === null ? allKeys.end : table.keys + end };
-}
-
-/** The shortest prefix of `next` that is above `last`. */
-function shortestAbove(last: ByteText, next: ByteText): ByteText {
-  let common = 0;
-  while (last[common] === next[common]) common += 1;
-  // Not a slice, which would keep all of a long key in memory.
-  return ` ${next.slice(0, common + 1)}`.slice(1);
 }

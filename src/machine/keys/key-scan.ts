@@ -1,7 +1,8 @@
 /**
  * Reads a range of keys in steps of limited length, so that a query for a million keys blocks
  * nothing else. The result is consistent: it shows the store at the requested revision, or as it
- * was when the scan began, even if that revision is compacted meanwhile.
+ * was when the scan began, even if that revision is compacted meanwhile. Only if the server ends
+ * its hold, it fails with COMPACTED.
  *
  * Invariant: its memory is limited by the size of the answer, not by that of the range.
  */
@@ -50,6 +51,8 @@ export class KeyScan {
   readonly #bytesMax: number;
   /** It sees the changes before this position. */
   #position = 0;
+  /** The revision that it shows. */
+  #revision = 0;
   #steps: Steps<RangeResult> | null = null;
   /** Ends the hold on its revision; null: the scan has not paused. */
   #release: (() => void) | null = null;
@@ -72,13 +75,17 @@ export class KeyScan {
     const { revision, page, local } = this.#op;
     if (this.#steps === null) {
       const fault = revisionFault(keys, revision);
-      const isKept = revision >= keys.sweptRevision && gapFault(keys, revision) === null;
-      if (fault !== null && !(fault.code === 'COMPACTED' && page === 'next' && isKept))
-        return fault;
+      const mayBeHeld = fault?.code === 'COMPACTED' && page === 'next' && !gapFault(keys, revision);
+      if (fault !== null && !mayBeHeld) return fault;
+      this.#revision = revision || keys.revision;
       const { history } = keys;
       this.#position =
         revision === 0 ? history.end : history.positionOf(revision + 1) + (local?.changes ?? 0);
       this.#steps = this.#answer();
+    }
+    if (this.#revision + 1 < keys.sweptRevision) {
+      this.#release?.();
+      return compactedAway(this.#revision, keys.compactedRevision);
     }
     for (let work = 0; work < keysMax; ) {
       const step = this.#steps.next();
@@ -88,7 +95,7 @@ export class KeyScan {
       }
       work += step.value;
     }
-    this.#release ??= keys.hold(revision || keys.revision);
+    this.#release ??= keys.hold(this.#revision + 1);
     return null;
   }
 

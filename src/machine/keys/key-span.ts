@@ -3,6 +3,7 @@
  * key is the next possible key.
  */
 
+import { firstIndex } from '../../base/search.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { KeyRange } from '../commands/key-commands.js';
 
@@ -59,12 +60,6 @@ export class SpanSet {
 
   /** How many spans begin at a key or before it. */
   #countUpTo(key: ByteText): number {
-    let low = 0;
-    for (let high = this.#spans.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if ((this.#spans[middle] as KeySpan).from <= key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(this.#spans.length, (at) => (this.#spans[at] as KeySpan).from > key);
   }
 }

@@ -19,7 +19,7 @@ import type { Rows } from '../store/rows.js';
 import { KeyHistory } from './key-history.js';
 import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
 import { KeyReader } from './key-reader.js';
-import type { KeyTotals } from './key-sections.js';
+import { type KeyTotals, storedBytesOf } from './key-sections.js';
 import type { KeySpan } from './key-span.js';
 import { KeySweeper } from './key-sweeper.js';
 import {
@@ -54,6 +54,9 @@ const usualSizes: KeySizes = {
 /** A deletion is also large if the names of its command's deleted keys have more bytes. */
 const deletedNameBytesMax = 1024 * 1024;
 
+/** A revision is large if it has several changes, which together cost more than this, bytes. */
+const largeRevisionBytes = 1024 * 1024;
+
 /** Keys of a lease that one step of `prepareLeaseDeletion` reads: about a millisecond. */
 const keysPerStep = 1024;
 
@@ -75,12 +78,16 @@ export type KeyBook = Pick<
   KeyValues,
   | 'revision'
   | 'compactedRevision'
+  | 'historyFrom'
   | 'sweptRevision'
+  | 'heldBytes'
   | 'beganAnewAt'
   | 'gap'
   | 'reader'
   | 'measure'
+  | 'isLarge'
   | 'hold'
+  | 'endHoldsBefore'
 > & { readonly history: Pick<KeyHistory, 'end' | 'positionOf' | 'entryAt'> };
 
 /** The keys of a lease, section by section. It is valid while the history ends at `position`. */
@@ -104,6 +111,7 @@ export class KeyValues {
   readonly #sweeper: KeySweeper;
   #revision = 1;
   #compactedRevision = 0;
+  #historyFrom = 0;
   #sweptRevision = 0;
   #beganAnewAt = 0;
   #gap: RevisionGap | null = null;
@@ -137,9 +145,22 @@ export class KeyValues {
     return this.#compactedRevision;
   }
 
-  /** The oldest revision that this server still has, even if it is compacted. */
+  /** The first revision whose changes all servers keep: the compacted one, so that a watch can
+   * begin with it as in etcd. If that one is large, it is the next. */
+  get historyFrom(): number {
+    return this.#historyFrom;
+  }
+
+  /** The first revision whose changes this server still has, even if it is compacted. So it also
+   * has the keys as they were in the revision before. */
   get sweptRevision(): number {
     return this.#sweptRevision;
+  }
+
+  /** Estimated bytes of the compacted changes that the sweeper may not remove yet. */
+  get heldBytes(): number {
+    const [from, end] = [this.#sweptRevision, this.#historyFrom];
+    return from < end ? this.history.costBefore(end) - this.history.costBefore(from) : 0;
   }
 
   /** The revision at which this store became that of another cluster, since this server started.
@@ -161,6 +182,12 @@ export class KeyValues {
   /** Estimated bytes of the changes that are not compacted. */
   get historyBytes(): number {
     return this.history.cost - this.#compactedCost;
+  }
+
+  /** Estimated bytes of the keys and of all changes ever made. A deletion moves bytes from the one
+   * to the other, so only puts raise it. */
+  get writtenBytes(): number {
+    return storedBytesOf(this.totals) + this.history.cost;
   }
 
   /** The limit of `historyBytes`. */
@@ -243,24 +270,44 @@ export class KeyValues {
     this.#prepared = deletion;
   }
 
-  /** Ends a command. @returns the current revision. */
+  /** Ends a command. @returns its revision, or the current one if it has changed nothing. */
   commit(): number {
     if (this.#changes === 0) return this.#revision;
     this.#changes = 0;
     this.#deletedNameBytes = 0;
-    this.#revision += 1;
+    const revision = ++this.#revision;
+    this.limitHistory();
+    return revision;
+  }
+
+  /** Compacts as much as `historyBytesMax` requires. */
+  limitHistory(): void {
     const bytesMax = this.historyBytesMax;
     if (this.historyBytes > bytesMax) this.compact(this.history.revisionToCompact(bytesMax));
-    return this.#revision;
+  }
+
+  /** Whether the changes of a revision take too much space to outlast its compaction. */
+  isLarge(revision: number): boolean {
+    const { history } = this;
+    const count = history.positionOf(revision + 1) - history.positionOf(revision);
+    const bytes = history.costBefore(revision + 1) - history.costBefore(revision);
+    return count > 1 && bytes > largeRevisionBytes;
   }
 
   /** Compacts all that is older than `revision`, which must be above the last compaction and at
-   * most the store's own. */
+   * most the store's own. Source: docs/adr/0113. */
   compact(revision: number): void {
     assert(revision > this.#compactedRevision, 'compactions go forward');
     assert(revision <= this.#revision, 'what has not been cannot be forgotten');
     this.#compactedRevision = revision;
-    this.#compactedCost = this.history.costBefore(revision + 1);
+    const compactedCost = this.history.costBefore(revision + 1);
+    // The retention compacts at almost every write, and a little each time.
+    const isLarge =
+      compactedCost - this.#compactedCost > largeRevisionBytes && this.isLarge(revision);
+    this.#compactedCost = compactedCost;
+    this.#historyFrom = revision + Number(isLarge);
+    // Clients watch from the current revision, so an empty one follows.
+    this.#revision = Math.max(this.#revision, this.#historyFrom);
   }
 
   /** Continues at a much higher revision, and compacts all before it: see `Machine.beginAnew`. */
@@ -272,8 +319,9 @@ export class KeyValues {
   }
 
   /**
-   * Keeps a revision and its changes readable on this server, even if they are compacted. It does
-   * not affect replicated results. Their space is not reused meanwhile, so limit the time.
+   * Keeps the changes from a revision on readable on this server, even if they are compacted. It
+   * does not affect replicated results. The server may end it, so after each pause the reader must
+   * check `sweptRevision`.
    * @returns a function that ends it
    */
   hold(revision: number): () => void {
@@ -282,9 +330,14 @@ export class KeyValues {
     return () => void this.#holds.delete(hold);
   }
 
+  /** Ends the holds on older revisions than this one. */
+  endHoldsBefore(revision: number): void {
+    for (const hold of this.#holds) if (hold.revision < revision) this.#holds.delete(hold);
+  }
+
   /** Removes some rows of compacted changes. @returns whether there are more to remove */
   sweep(): boolean {
-    let revision = this.#compactedRevision;
+    let revision = this.#historyFrom;
     for (const hold of this.#holds) revision = Math.min(revision, hold.revision);
     this.#sweptRevision = Math.max(this.#sweptRevision, revision);
     this.#found = null;
@@ -301,10 +354,11 @@ export class KeyValues {
 
   /** What a snapshot needs besides the rows. */
   freeze(): readonly KeyRow[] {
-    const numbers = { revision: this.#revision, compactedRevision: this.#compactedRevision };
     const row: KeyRow = {
       kind: 'keys',
-      ...numbers,
+      revision: this.#revision,
+      compactedRevision: this.#compactedRevision,
+      historyFrom: this.#historyFrom,
       live: this.totals.count,
       changes: this.history.end - 1,
     };
@@ -325,12 +379,17 @@ export class KeyValues {
         throw new StateRowError('not as many keys as were frozen');
       if (row.changes !== this.history.end - 1) throw new StateRowError('a history with gaps');
       const last = this.history.positionOf(row.revision + 1);
-      if (last < this.history.end || row.compactedRevision > row.revision) {
+      if (
+        last < this.history.end ||
+        Math.max(row.compactedRevision, row.historyFrom) > row.revision
+      ) {
         throw new StateRowError('changes from behind the end');
       }
       this.#revision = row.revision;
-      if (row.compactedRevision > 0) this.compact(row.compactedRevision);
-      this.#sweptRevision = row.compactedRevision;
+      this.#compactedRevision = row.compactedRevision;
+      this.#compactedCost = this.history.costBefore(row.compactedRevision + 1);
+      this.#historyFrom = row.historyFrom;
+      this.#sweptRevision = row.historyFrom;
     }
   }
 

@@ -29,17 +29,17 @@ export const sessionsMax = 10_000;
 /** Most stored replies of a session. Then its client must acknowledge some before it continues. */
 export const storedRepliesMax = 4096;
 
-/** Most bytes of keys and values in a session's stored replies, not counting the last one. */
+/** Most bytes of a session's stored replies, not counting the last one. */
 const sessionBytesMax = 8 * 1024 * 1024;
 
-/** Most such bytes of all sessions. Above it, sessions that store any are closed, the least
- * recently used first. */
+/** Most such bytes of all sessions. Above it, sessions that store more than their equal share are
+ * closed, the least recently used first. */
 export const repliesBytesMax = 64 * 1024 * 1024;
 
 /** A user with more than this share of either limit loses its own sessions first. */
 const userShare = 1 / 4;
 
-/** Estimated bytes in V8 of each result and key-value pair in a list of a reply. */
+/** Estimated bytes in V8 of a reply, and of each result and key-value pair in its lists. */
 const resultCost = 100;
 
 /** Delay after which a client that did not acknowledge may retry, milliseconds. */
@@ -237,13 +237,13 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     return { kind: 'repeat', reply };
   }
 
-  /** Closes sessions with stored bytes, the least recently used first, until the limit is kept. */
+  /** Closes sessions until `repliesBytesMax` is kept. */
   #makeSpace(caller: Caller | null): void {
     const own = this.#sessionsOf(caller);
     const ownBytes = own.reduce((sum, { bytes }) => sum + bytes, 0);
     const first = ownBytes > userShare * repliesBytesMax ? own : [];
     for (const session of [...first, ...this.#byId.values()]) {
-      if (session.bytes > 0) this.close(session.id);
+      if (session.bytes > repliesBytesMax / sessionsMax) this.close(session.id);
       if (this.#bytes <= repliesBytesMax) return;
     }
   }
@@ -313,9 +313,17 @@ function refused(code: ErrorInfo['code'], message: string): Admission {
   return { kind: 'refused', error: { code, message } };
 }
 
-/** Bytes of the keys, values and lists in a reply; 0 for one that only contains a few numbers. */
+/** Estimated bytes of a reply. Short ones count too: there can be millions of them. */
 function replyBytes(reply: Reply): number {
+  return resultCost + contentBytes(reply);
+}
+
+function contentBytes(reply: Reply): number {
   switch (reply.kind) {
+    case 'refused':
+      return resultCost + reply.error.message.length;
+    case 'streamChanged':
+      return resultCost * (2 + reply.state.views.length);
     case 'put':
     case 'deleted':
     case 'txn':

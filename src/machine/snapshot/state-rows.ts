@@ -230,6 +230,7 @@ export type KeyRow =
       readonly kind: 'keys';
       readonly revision: number;
       readonly compactedRevision: number;
+      readonly historyFrom: number;
       /** Number of live keys, and of all changes ever made. */
       readonly live: number;
       readonly changes: number;

@@ -27,8 +27,8 @@ export const table = {
   znodeData: 'd',
   /** Their long ACLs. */
   znodeAcls: 'a',
-  /** Ranges of neighbouring znodes, with their numbers and sizes. */
-  znodeRanges: 'n',
+  /** Sections of neighbouring znodes, with their numbers and sizes. */
+  znodeSections: 'n',
   /** The ephemeral znodes of each session. */
   ephemerals: 'e',
   /** When containers and znodes with a time to live are deleted. */
@@ -39,6 +39,8 @@ export const table = {
   replyDeadlines: 'q',
   /** The leases of users with a limit. */
   leaseHolders: 'o',
+  /** How much these users have written lately. */
+  writeRates: 'w',
 } as const;
 
 /** The rows of these tables depend on how far a server has removed old versions of keys. So they

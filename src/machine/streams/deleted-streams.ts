@@ -9,8 +9,9 @@ import { streamNameBytesMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import { record, text, u64 } from '../../wire/bytes/format.js';
 import type { DeletionsRow } from '../snapshot/state-rows.js';
+import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';
-import { decoded, encoded, firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
+import { firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
 
 /** So many deletions are listed: at most 3 MB in the store. */
 export const deletionsMax = 10_000;
@@ -54,7 +55,7 @@ export class DeletedStreams {
   }
 
   add(added: Deletion): void {
-    this.#rows.put(keyOf(shared, section.deletions, added.index), encoded(deletion, added));
+    this.#rows.put(keyOf(shared, section.deletions, added.index), encodeRow(deletion, added));
     const state = { ...this.#state, lastIndex: added.index };
     if (state.count < deletionsMax) state.count += 1;
     else {
@@ -70,7 +71,7 @@ export class DeletedStreams {
   after(index: Index, limit: number): readonly Deletion[] {
     if (index >= this.#state.lastIndex) return [];
     const found = firstRows(this.#rows, spanOf(shared, section.deletions, index + 1), limit);
-    return found.map(([, value]) => decoded(deletion, value));
+    return found.map(([, value]) => decodeRow(deletion, value));
   }
 
   freeze(): DeletionsRow {

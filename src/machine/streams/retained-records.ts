@@ -7,18 +7,17 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import { firstIndex } from '../../base/search.js';
 import type { Index } from '../../raft/types.js';
 import type { EntryRange } from './retained-ranges.js';
-import type { Stream } from './stream.js';
+import { entryOverheadBytes, type Stream } from './stream.js';
 import type { Streams } from './streams.js';
 
 /** Lookups in the indexes of streams between two pauses: about a millisecond, and some more if
  * they need rows of the store. */
 const lookupsAtOnce = 200;
 
-/** Approximate bytes in the log for an entry besides its records and the name of their stream, and
- * for a record besides its payload. */
-const entryOverheadBytes = 40;
+/** Approximate bytes in the log for a record besides its payload. */
 const recordOverheadBytes = 4;
 
 /** A log entry with kept records. */
@@ -82,7 +81,8 @@ export class RetainedRecords {
     let lookups = 0;
     for (const stream of this.#streams.values()) {
       for (let from = 0; from !== Number.POSITIVE_INFINITY; ) {
-        const at = firstReaching(ranges, entryFrom(stream, from));
+        const index = entryFrom(stream, from);
+        const at = firstIndex(ranges.length, (i) => (ranges[i] as EntryRange).last >= index);
         const range = ranges[at];
         if (range !== undefined) bytes[at] = (bytes[at] as number) + bytesWithin(stream, range);
         from = range === undefined ? Number.POSITIVE_INFINITY : range.last + 1;
@@ -107,16 +107,4 @@ function bytesWithin(stream: Stream, { first, last }: EntryRange): number {
   const entries = Math.min(records, last - first + 1);
   const entryBytes = entryOverheadBytes + stream.name.length;
   return payload + records * recordOverheadBytes + entries * entryBytes;
-}
-
-/** Position of the first range that ends at or after `index`; their number if there is none. */
-function firstReaching(ranges: readonly EntryRange[], index: Index): number {
-  let low = 0;
-  let high = ranges.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((ranges[middle] as EntryRange).last < index) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

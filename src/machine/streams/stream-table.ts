@@ -9,11 +9,10 @@
  */
 
 import type { RowReader, RowSpan } from '../../base/store.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
-import { bytes, type Format, record } from '../../wire/bytes/format.js';
+import { bytes, record } from '../../wire/bytes/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import { StateRowError, type StreamTableRow } from '../snapshot/state-rows.js';
+import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 
@@ -90,19 +89,6 @@ export function firstRows(reader: RowReader, span: RowSpan, limit: number): read
   return found;
 }
 
-const writer = new ByteWriter();
-
-/** The value of a row, in a buffer of its own. */
-export function encoded<T>(format: Format<T>, value: T): Uint8Array {
-  format.write(writer, value);
-  return new Uint8Array(writer.finish());
-}
-
-/** Reads what `encoded` has written. */
-export function decoded<T>(format: Format<T>, value: Uint8Array): T {
-  return format.read(new ByteReader(value));
-}
-
 /** Gives out the numbers of owners, and deletes garbage. */
 export class StreamTable {
   readonly rows: Rows;
@@ -141,7 +127,7 @@ export class StreamTable {
   collect(rowsMax = collectedAtOnceMax): void {
     for (let left = rowsMax; left > 0 && this.hasGarbage; ) {
       const key = keyOf(shared, section.garbage, this.#firstGarbage);
-      const { from, end } = decoded(garbageSpan, this.rows.get(key) as Uint8Array);
+      const { from, end } = decodeRow(garbageSpan, this.rows.get(key) as Uint8Array);
       const span = { from: byteText(from), end: byteText(end) };
       const { deleted, rest } = this.#deleteSome(span, left);
       if (rest !== null) return this.#putGarbage(this.#firstGarbage, rest);
@@ -182,7 +168,7 @@ export class StreamTable {
   }
 
   #putGarbage(number: number, { from, end }: RowSpan): void {
-    const value = encoded(garbageSpan, { from: textBytes(from), end: textBytes(end as string) });
+    const value = encodeRow(garbageSpan, { from: textBytes(from), end: textBytes(end as string) });
     this.rows.put(keyOf(shared, section.garbage, number), value);
   }
 }

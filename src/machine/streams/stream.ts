@@ -30,8 +30,11 @@ const unlimited: Retention = { recordsMax: null, bytesMax: null, ageMillisMax: n
 const streamCost = 1500;
 const viewCost = 60;
 
-/** A user pays this for each record besides its data, so that empty ones are not free. */
+/** Estimated bytes of a record besides its data, so that empty ones are not free. */
 const recordCost = 16;
+
+/** Approximate bytes in the log for an entry besides its records and the name of their stream. */
+export const entryOverheadBytes = 40;
 
 /** See the head of the file. */
 export class Stream {
@@ -98,12 +101,12 @@ export class Stream {
     return streamCost + this.name.length + this.views.count * viewCost + indexes;
   }
 
-  /** Estimated bytes in the store: its indexes, record keys and delays. */
+  /** Estimated bytes of its indexes, record keys and delays, and of what `noteAppend` counts. */
   get rowBytes(): number {
     return this.#runs.rowBytes + this.#marks.rowBytes;
   }
 
-  /** Estimated bytes of all that it keeps, including its records in the log. */
+  /** Estimated bytes of all that it keeps: on the heap, in the store and in the log. */
   get storedBytes(): number {
     const records = this.#marks.bytes + (this.nextSeq - this.firstSeq) * recordCost;
     return this.heapBytes + this.rowBytes + records;
@@ -138,6 +141,11 @@ export class Stream {
     this.#marks.append(seq, timeMillis, bytes);
     if (this.#retention !== unlimited) this.#retain(index);
     return seq;
+  }
+
+  /** Counts what the log keeps of an append besides its records. Its claim may be a long key. */
+  noteAppend(claimBytes: number): void {
+    this.#marks.charge(entryOverheadBytes + this.name.length + claimBytes);
   }
 
   /** Sets the key of kept records of the last entry. Call it in the order of the records. */

@@ -111,7 +111,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   #holdsAging = false;
   /** The sums of the estimates of all streams, except the one that changed last. */
   #heapBytes = 0;
-  #rowBytes = 0;
+  #storedBytes = 0;
   #uncounted: Stream | null = null;
   /** The number of times that the streams were frozen. */
   #epoch = 0;
@@ -132,10 +132,10 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     return reply;
   }
 
-  /** Not included: the records, which are in the log, and garbage. */
+  /** It includes the records, which are in the log, but no garbage. */
   get weight(): Weight {
     const heap = this.#heapBytes + (this.#uncounted?.heapBytes ?? 0);
-    return { heap, total: heap + this.#rowBytes + (this.#uncounted?.rowBytes ?? 0) };
+    return { heap, total: this.#storedBytes + (this.#uncounted?.storedBytes ?? 0) };
   }
 
   /** Asks for the next time checkpoint at once while the last one has left work. */
@@ -410,7 +410,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     return firstSeq;
   }
 
-  /** Applies the fence, the key and the delay of an append. */
+  /** Applies the fence, the key and the delay of an append, and counts what it keeps in the log. */
   #finish(
     { records, key, delayMillis, conditions }: AppendOp,
     stream: Stream,
@@ -421,6 +421,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     this.#parts.streamTable.collect(rowsPerAppend);
     const [firstSeq, lastSeq] = [Math.max(first, stream.firstSeq), first + records.length - 1];
     if (firstSeq > lastSeq) return;
+    stream.noteAppend(conditions?.claim?.key.length ?? 0);
     if (key !== undefined) stream.setKey(firstSeq, lastSeq, key);
     if (delayMillis === undefined) return;
     const { name, owner } = stream;
@@ -487,13 +488,13 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   #uncount(stream: Stream): void {
     if (stream === this.#uncounted) return;
     this.#heapBytes -= stream.heapBytes;
-    this.#rowBytes -= stream.rowBytes;
+    this.#storedBytes -= stream.storedBytes;
     this.#setUncounted(stream);
   }
 
   #setUncounted(stream: Stream): void {
     this.#heapBytes += this.#uncounted?.heapBytes ?? 0;
-    this.#rowBytes += this.#uncounted?.rowBytes ?? 0;
+    this.#storedBytes += this.#uncounted?.storedBytes ?? 0;
     this.#uncounted = stream;
   }
 

@@ -7,6 +7,7 @@
  * too low, but never too high, even if clocks were wrong (docs/adr/0043).
  */
 
+import { firstIndex } from '../../base/search.js';
 import type { Index } from '../../raft/types.js';
 import { StateRowError, type TimeCheckpointRow } from '../snapshot/state-rows.js';
 
@@ -40,16 +41,10 @@ export class TimeCheckpoints {
   olderBefore(ageMillis: number): Index {
     const millis = this.#millis;
     const latest = (millis.at(-1) ?? 0) - ageMillis;
-    let low = 0;
-    let high = millis.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      // Time checkpoints are whole milliseconds. If two differ by exactly `ageMillis`, less time
-      // may have passed.
-      if ((millis[middle] as number) < latest) low = middle + 1;
-      else high = middle;
-    }
-    return this.#indexes[low - 1] ?? 0;
+    // Time checkpoints are whole milliseconds. If two differ by exactly `ageMillis`, less time may
+    // have passed.
+    const older = firstIndex(millis.length, (at) => (millis[at] as number) >= latest);
+    return this.#indexes[older - 1] ?? 0;
   }
 
   /** Returns the rows of the present state. Later changes do not affect them. */

@@ -61,7 +61,7 @@ export class TimeIndex {
     return this.#marks.heapBytes;
   }
 
-  /** Estimated bytes in the store: its own rows, and those charged to the kept intervals. */
+  /** Estimated bytes of its rows, and those charged to the kept intervals. */
   get rowBytes(): number {
     return this.#marks.rowBytes + this.#totalCharged - this.#frontCharged;
   }
@@ -84,8 +84,8 @@ export class TimeIndex {
     this.#lastMillis = timeMillis;
   }
 
-  /** Counts other rows of the last entry's records, until their interval is trimmed. So a trim
-   * knows what it frees without reading these rows. */
+  /** Counts other bytes of the last entry's records, until their interval is trimmed. So a trim
+   * knows what it frees without reading any row. */
   charge(bytes: number): void {
     this.#totalCharged += bytes;
   }

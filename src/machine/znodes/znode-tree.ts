@@ -6,11 +6,12 @@
  * what is cached.
  */
 
+import { firstIndex } from '../../base/search.js';
 import type { RowSpan } from '../../base/store.js';
 import { type ByteText, fromUtf8Text } from '../commands/byte-text.js';
 import type { KeySpan } from '../keys/key-span.js';
 import { type Rows, rowsIn } from '../store/rows.js';
-import { table, withPrefix } from '../store/tables.js';
+import { table } from '../store/tables.js';
 import { Ephemerals } from './ephemerals.js';
 import { PathCache } from './path-cache.js';
 import {
@@ -29,7 +30,7 @@ import {
   type Znode,
 } from './znode.js';
 import { parentOf, pathCharsMax } from './znode-path.js';
-import { addTo, noTotals, type Totals, ZnodeRanges } from './znode-ranges.js';
+import { addTo, allNodes, noTotals, type Totals, ZnodeSections } from './znode-sections.js';
 
 /** The memory for nodes, and for lists of children, bytes. */
 const nodeCacheBytes = 16 * 1024 * 1024;
@@ -38,8 +39,6 @@ const listCacheBytes = 8 * 1024 * 1024;
 /** The longest list of children that `childrenOf` returns, by `listBytesOf`. That is about 10,000
  * short names, which take 10 to 30 ms to read. */
 const listBytesMax = 1024 * 1024;
-
-const allNodes = withPrefix(table.znodes);
 
 /** The names of a node's children, sorted. */
 interface ChildList {
@@ -70,7 +69,7 @@ export class ZnodeTree {
   beforeChange: ((path: string) => void) | null = null;
   readonly ephemerals: Ephemerals;
   readonly #rows: Rows;
-  readonly #ranges: ZnodeRanges;
+  readonly #sections: ZnodeSections;
   readonly #nodes = new PathCache<Znode>(nodeCacheBytes, heapBytesOf);
   readonly #lists = new PathCache<ChildList>(listCacheBytes, ({ bytes }) => bytes);
   #transaction: Transaction | null = null;
@@ -78,13 +77,18 @@ export class ZnodeTree {
   /** Opens the tree in these rows, which may be empty. */
   constructor(rows: Rows) {
     this.#rows = rows;
-    this.#ranges = new ZnodeRanges(rows, totalsOfRow);
+    this.#sections = new ZnodeSections(rows, totalsOfRow);
     this.ephemerals = new Ephemerals(rows);
   }
 
   /** The totals of all nodes. */
   get totals(): Readonly<Totals> {
-    return this.#ranges.all;
+    return this.#sections.all;
+  }
+
+  /** Estimated memory that grows with the nodes, bytes. The caches have limits of their own. */
+  get heapBytes(): number {
+    return this.#sections.heapBytes;
   }
 
   find(path: string): Znode | undefined {
@@ -136,14 +140,17 @@ export class ZnodeTree {
   /** The length of the names of a node's children in UTF-8. */
   nameBytesBelow({ path, children }: Znode): number {
     const stem = stemOf(path);
-    return this.#ranges.within(childrenSpan(stem)).pathBytes - children * (stem.length + 1);
+    return this.#sections.measure(childrenSpan(stem)).pathBytes - children * (stem.length + 1);
   }
 
   /** The totals of a node's descendants. It scans at most 2,000 rows. */
   totalsBelow({ path, children }: Znode): Totals {
     if (children === 0) return noTotals();
     const stem = stemOf(path);
-    return addTo(this.#ranges.within(childrenSpan(stem)), this.#ranges.within(deeperSpan(stem)));
+    return addTo(
+      this.#sections.measure(childrenSpan(stem)),
+      this.#sections.measure(deeperSpan(stem)),
+    );
   }
 
   /** The stored bytes of the nodes whose paths in UTF-8 are in a span. */
@@ -198,7 +205,7 @@ export class ZnodeTree {
 
   /** See `StatePart.flush`. */
   flush(): void {
-    this.#ranges.flush();
+    this.#sections.flush();
   }
 
   readonly #readLong = (letter: string, key: ByteText): Uint8Array => {
@@ -227,7 +234,7 @@ export class ZnodeTree {
     }
     if (!isResized) return after;
     const change = after === undefined ? noTotals() : totalsOf(after);
-    this.#ranges.add(key, before === undefined ? change : addTo(change, totalsOf(before), -1));
+    this.#sections.add(key, before === undefined ? change : addTo(change, totalsOf(before), -1));
     if (hasOtherAcl) this.#replaceLongAcl(key, before?.acl.bytes, after?.acl.bytes);
     if (owner !== 0) this.ephemerals.replace(before, after);
     if (before === undefined || after === undefined) this.#changeList(path, after !== undefined);
@@ -246,8 +253,9 @@ export class ZnodeTree {
     const { path, names } = list;
     const name = child.slice(child.lastIndexOf('/') + 1);
     const bytes = list.bytes + (isAdded ? 1 : -1) * listBytesOf(path, name);
-    if (isAdded) names.splice(positionOf(name, names), 0, name);
-    else names.splice(positionOf(name, names), 1);
+    const position = firstIndex(names.length, (at) => (names[at] as string) >= name);
+    if (isAdded) names.splice(position, 0, name);
+    else names.splice(position, 1);
     if (bytes > listBytesMax || names.length === 0) this.#lists.delete(path);
     else this.#lists.set({ path, names, bytes });
   }
@@ -256,14 +264,14 @@ export class ZnodeTree {
   #bytesBefore(text: ByteText): number {
     if (text <= '/') return 0;
     const end = table.znodes + text;
-    let { bytes } = this.#ranges.within({ from: table.znodes, end });
+    let { bytes } = this.#sections.measure({ from: table.znodes, end });
     // A key is in another order than its path only if the text begins with the path of its parent.
     for (let at = 0; at < text.length; at++) {
       const next = text[at] as string;
       if (next === '\0' || next > '/') continue;
       const children = childrenSpan(text.slice(0, at));
       const from = next === '/' ? children.from + text.slice(at + 1) : children.from;
-      bytes -= this.#ranges.within({ from, end: next === '\u0001' ? end : children.end }).bytes;
+      bytes -= this.#sections.measure({ from, end: next === '\u0001' ? end : children.end }).bytes;
     }
     return bytes;
   }
@@ -276,15 +284,4 @@ function listBytesOf(parent: string, name: string): number {
 
 function nameOf(key: ByteText, children: RowSpan): string {
   return fromUtf8Text(key.slice(children.from.length));
-}
-
-/** The position of the first name that is not before this one. */
-function positionOf(name: string, names: readonly string[]): number {
-  let low = 0;
-  for (let high = names.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((names[middle] as string) < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

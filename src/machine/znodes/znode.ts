@@ -15,7 +15,7 @@ import { decodeRow, encodeRow } from '../store/row-values.js';
 import { table, withPrefix } from '../store/tables.js';
 import { permission } from './acl.js';
 import { aclFormat } from './znode-format.js';
-import type { Totals } from './znode-ranges.js';
+import type { Totals } from './znode-sections.js';
 
 /** The longest data and the longest encoded ACL in the row of a node, bytes. */
 export const inlineBytesMax = 256;
@@ -119,7 +119,7 @@ export function stemOf(path: string): ByteText {
   return path === '/' ? '' : utf8Text(path);
 }
 
-/** What a node adds to the totals of its range. */
+/** What a node adds to the totals of its section. */
 export function totalsOf(node: Znode): Totals {
   return totals(node.key, flagsOf(node), node.dataBytes, node.acl.bytes.length);
 }

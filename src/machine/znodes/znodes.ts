@@ -67,6 +67,10 @@ export const passwordBytes = 16;
 /** Estimated bytes of a session in V8, without its lease and the text of its names. */
 const sessionCost = 500;
 
+/** Sessions are accepted when the memory is full, so that an operator can delete nodes. So when all
+ * their names have this many characters, a session may have only the second number. */
+const [nameCharsMax, fewNameChars] = [16_000_000, 200];
+
 /** Receives what the machine does to the tree, while it applies an entry. It may read the tree, and
  * must neither throw nor execute commands. */
 export interface ZnodeListener {
@@ -157,7 +161,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
 
   get weight(): Weight {
     if (this.#zxid === 0) return { heap: 0, total: 0 };
-    const heap = this.sessions.size * sessionCost + this.#nameChars;
+    const heap = this.sessions.size * sessionCost + this.#nameChars + this.#tree.heapBytes;
     return { heap, total: heap + this.#tree.totals.bytes };
   }
 
@@ -302,7 +306,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     const { lastZxid, password, identities, caller } = request;
     // The client has seen a state that this log does not lead to: it belongs to another cluster.
     if (lastZxid > this.#zxid) return zkError.connectionLoss;
-    if (withIdentities([], identities) === null) return zkError.authFailed;
+    if (this.#withIdentities([], identities) === null) return zkError.authFailed;
     if (id !== 0) {
       const session = this.sessions.get(id);
       const isOwn = session !== undefined && isPassword(session, password);
@@ -312,6 +316,12 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     if (password.length !== passwordBytes) return zkError.badArguments;
     const isFull = this.sessions.size >= znodeSessionsMax || this.#parts.leases.size >= leasesMax;
     return isFull || this.#hasTooMany(caller, id) ? zkError.quotaExceeded : zkError.none;
+  }
+
+  /** See `withIdentities`. It also keeps the limit for all sessions. */
+  #withIdentities(...lists: Parameters<typeof withIdentities>): ReturnType<typeof withIdentities> {
+    const all = withIdentities(...lists);
+    return all && this.#nameChars >= nameCharsMax && charsOf(all) > fewNameChars ? null : all;
   }
 
   /** Whether a user may not have this session, because of its other sessions and leases. */
@@ -344,7 +354,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     const nodes: Znode[] = [];
     if (request.op === 'close') this.#parts.leases.revoke(session.id);
     else if (request.op === 'auth') {
-      const identities = withIdentities(session.identities, request.identities);
+      const identities = this.#withIdentities(session.identities, request.identities);
       if (identities === null || this.#hasTooMany(request.caller, session.id)) {
         error = zkError.authFailed;
       } else {

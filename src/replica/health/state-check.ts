@@ -114,6 +114,7 @@ export class StateCheck {
       const index = this.#hashing?.index ?? 0;
       this.#hashing = null;
       this.#restMillis = (clock.monotonicMillis() - now) * restShare;
+      if (hash === null) return this.#deps.log.info({ index }, 'the state check was given up');
       this.#open.add(index);
       this.#note(index, this.#deps.selfPeerId, hash);
       this.#deps.gossip.stateHash({ index, hash });
@@ -216,18 +217,25 @@ export class StateHashing {
   /** Each yields how many bytes it has hashed. */
   readonly #steps: Iterator<number>;
   readonly #digest = new StateDigest();
-  readonly #done: (hash: string) => void;
+  readonly #keys: FrozenKeys;
+  readonly #done: (hash: string | null) => void;
   readonly #letGo: () => void;
   #timer: Timer | null = null;
 
-  /** @param done receives the hash, 32 hexadecimal digits, in a later turn. */
-  constructor(machine: StateCheckDeps['machine'], clock: Clock, done: (hash: string) => void) {
+  /** @param done receives the hash, 32 hexadecimal digits, in a later turn; null: the server has
+   * ended the hold on the keys. */
+  constructor(
+    machine: StateCheckDeps['machine'],
+    clock: Clock,
+    done: (hash: string | null) => void,
+  ) {
     const frozen = machine.freeze('replicated');
     const keys = machine.freezeKeys();
     const { base, timeMillis, version } = frozen;
     this.index = base.index;
     this.#clock = clock;
     this.#steps = this.#hash(frozen, keys);
+    this.#keys = keys;
     this.#done = done;
     this.#letGo = () => {
       frozen.done();
@@ -261,18 +269,21 @@ export class StateHashing {
   }
 
   #work(): void {
+    if (this.#keys.isLost) return this.#finish(null);
     const until = this.#clock.monotonicMillis() + workMillis;
     for (let bytes = 0, lookAt = lookBytes; bytes < workBytesMax; ) {
       const step = this.#steps.next();
-      if (step.done === true) {
-        this.#letGo();
-        return this.#done(this.#digest.hex());
-      }
+      if (step.done === true) return this.#finish(this.#digest.hex());
       bytes += step.value;
       if (bytes < lookAt) continue;
       if (this.#clock.monotonicMillis() >= until) break;
       lookAt = bytes + lookBytes;
     }
     this.#later();
+  }
+
+  #finish(hash: string | null): void {
+    this.#letGo();
+    this.#done(hash);
   }
 }

@@ -32,6 +32,10 @@ const farShare = 0.75;
  * are partly empty, and for a second copy while a snapshot arrives. */
 const diskShare = 1 / 3;
 
+/** Idempotency keys may take this share of the quota. Nobody can delete them before their time, so
+ * they alone must not fill it. */
+const idempotencyShare = 0.5;
+
 /** How large the state may become, bytes. */
 export interface StateBounds {
   /** The whole state: `state-bytes-max`. 0: no limit; null: a share of the disk. */
@@ -49,7 +53,8 @@ export interface DiskSpace {
 export interface StateQuotaDeps extends HistoryCompactorDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly machine: HistoryCompactorDeps['machine'] & Pick<Machine, 'weigh' | 'stream'>;
+  readonly machine: HistoryCompactorDeps['machine'] &
+    Pick<Machine, 'weigh' | 'stream' | 'groups' | 'isRepeat' | 'idempotencyBytes'>;
   /** The last known figures; null: unknown. @default unknown */
   readonly diskSpace?: () => DiskSpace | null;
 }
@@ -64,6 +69,12 @@ const overloaded: ErrorInfo = {
   code: 'OVERLOADED',
   message: 'the writes in progress may fill the memory; try again shortly',
   retryAfterMillis: 50,
+};
+
+const tooManyReplies: ErrorInfo = {
+  code: 'STATE_FULL',
+  message:
+    'idempotency keys take half of the quota: let some expire, or raise state-bytes-max on all servers',
 };
 
 /** The quota of one member. */
@@ -106,13 +117,17 @@ export class StateQuota {
     if (this.#bounds === null) return admitted;
     const command = decoded(encoded);
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
-    if (command === null || weightOf(command, hasStream) !== 'adds') return admitted;
+    if (command === null) return admitted;
+    if (weightOf(command, hasStream) !== 'adds' && !this.#addsFurtherGroup(command))
+      return admitted;
     const bytes = heapGrowthOf(command, hasStream);
     const heap = bytes === 0 ? 0 : this.#measure().heap;
-    if (this.isFull) {
+    const error = this.#validate(command, heap);
+    if (error !== null) {
+      // A repeat stores nothing, and its client must learn that the first write was applied.
+      if (command.op === 'writeOnce' && this.#deps.machine.isRepeat(command)) return admitted;
       this.#errors += 1;
-      const { used, todo } = this.#describe();
-      return { ok: false, error: { code: 'STATE_FULL', message: `${used}: ${todo}` } };
+      return { ok: false, error };
     }
     if (bytes === 0) return admitted;
     if (heap + this.#reservedBytes >= this.#bounds.heap) return { ok: false, error: overloaded };
@@ -149,6 +164,28 @@ export class StateQuota {
     return usages.filter(({ limit }) => Number.isFinite(limit));
   }
 
+  /** Why the limits forbid a command that adds data, or null. */
+  #validate({ op }: Command, heapBytes: number): ErrorInfo | null {
+    const { machine } = this.#deps;
+    // A consumer needs a lease to empty its queue, and a lease takes only memory.
+    const isExempt = op === 'grantLease' && heapBytes < this.#limits().heap;
+    if (this.isFull && !isExempt) {
+      const { used, todo } = this.#describe();
+      return { code: 'STATE_FULL', message: `${used}: ${todo}` };
+    }
+    if (op !== 'writeOnce') return null;
+    return machine.idempotencyBytes < idempotencyShare * this.#limits().total
+      ? null
+      : tooManyReplies;
+  }
+
+  /** One group is enough to empty a queue. Each further one may keep a row for every record. */
+  #addsFurtherGroup(command: Command): boolean {
+    if (command.op !== 'consume' || command.createAt === null || !this.isFull) return false;
+    const { groups } = this.#deps.machine;
+    return groups.state(command) === null && groups.list(command.stream).length > 0;
+  }
+
   /** The default follows the disk, so a volume that an operator enlarges needs no restart. */
   #limits(): Weight {
     const none = Number.POSITIVE_INFINITY;
@@ -178,7 +215,7 @@ export class StateQuota {
 const texts = {
   total: {
     what: 'the data',
-    todo: 'delete data and compact the history, or raise state-bytes-max on all servers',
+    todo: 'delete data, trim streams and compact the history, or raise state-bytes-max on all servers',
   },
   heap: {
     what: 'the data in memory',

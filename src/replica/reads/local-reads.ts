@@ -139,7 +139,7 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
     answer: (outcome: Outcome<KeysRead>) => void,
   ): void {
     this.#behindBarrier(consistency, answer, (member) => {
-      const { machine, pageHolds } = member;
+      const { machine, holds } = member;
       const { revision } = machine;
       const reported = (result: KeyResult | ErrorInfo): void => {
         if ('code' in result) {
@@ -149,9 +149,8 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
           return answer({ ok: false, error: result });
         }
         assert(result.kind === 'range' || result.kind === 'txn', 'a question writes nothing');
-        // A read with its own hold must not end that of a client's list.
-        if (op.op === 'range' && op.page && !op.local?.isHeld && result.kind === 'range') {
-          pageHolds.pageRead(op.revision || revision, op.page, result.more);
+        if (op.op === 'range' && op.page && !op.local && result.kind === 'range' && result.more) {
+          holds.renew((op.revision || revision) + 1);
         }
         answer({ ok: true, value: { revision, result } });
       };

@@ -28,6 +28,10 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     this.#keys = new KeyWatches({
       clock,
       book: () => (serving().ok ? (this.#machine?.keyChanges ?? null) : null),
+      renewHold: (revision) => {
+        const member = serving();
+        if (member.ok) member.value.holds.renew(revision);
+      },
       error: () => {
         const member = serving();
         return member.ok ? null : member.error;

@@ -5,7 +5,7 @@
  * but its position. All reported changes are committed and applied.
  *
  * Invariant: watches in the live group have received everything before its `next`. Compaction
- * removes no change that the live group has not passed.
+ * removes no change that the live group has not passed, unless the server ends its hold.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -30,6 +30,8 @@ export interface KeyWatchesDeps {
   readonly clock: Clock;
   /** The changes that this server has applied; null while it has no open store. */
   readonly book: () => KeyBook | null;
+  /** See `ReadHolds.renew`. */
+  readonly renewHold: (revision: number) => void;
   /** Why no watch can begin here now; null when it can. */
   readonly error: () => ErrorInfo | null;
 }
@@ -88,6 +90,11 @@ export class KeyWatches {
     this.#wake();
   }
 
+  /** A watch waits for its client. Its revision may be so large that a compaction would remove it. */
+  paused({ next }: KeyWatch): void {
+    if (this.#deps.book()?.isLarge(next) === true) this.#deps.renewHold(next);
+  }
+
   /** Removes a watch for good. */
   end(watch: KeyWatch): void {
     this.count -= 1;
@@ -110,6 +117,7 @@ export class KeyWatches {
 
   #work(book: KeyBook): void {
     const { clock } = this.#deps;
+    this.#dropLost(this.#live, book.sweptRevision);
     const isLive = this.#live.go(book, new TimeSlice(clock, timeSliceMillis));
     const isCaughtUp = this.#catchUp(book, new TimeSlice(clock, timeSliceMillis));
     this.#keep();
@@ -121,7 +129,7 @@ export class KeyWatches {
     while (this.#catchingUp !== null || this.#queue.length > 0) {
       const group = this.#catchingUp ?? this.#nextGroup(book);
       this.#catchingUp = group;
-      this.#dropLost(group, book);
+      this.#dropLost(group, Math.max(book.compactedRevision, book.sweptRevision));
       if (!group.go(book, timeSlice)) return false;
       this.#catchingUp = null;
       for (const watch of group.disband()) this.#join(watch, book);
@@ -150,14 +158,14 @@ export class KeyWatches {
     return group;
   }
 
-  /** Ends the watches whose position was compacted. */
-  #dropLost(group: WatcherGroup, { compactedRevision }: KeyBook): void {
-    if (group.next >= compactedRevision) return;
+  /** Ends the watches whose position is before the oldest revision that they may get. */
+  #dropLost(group: WatcherGroup, oldest: number): void {
+    if (group.next >= oldest) return;
     for (const watch of group.disband()) {
-      if (watch.next >= compactedRevision) group.add(watch);
-      else lose(watch, compactedAway(watch.next, compactedRevision));
+      if (watch.next >= oldest) group.add(watch);
+      else lose(watch, compactedAway(watch.next, oldest));
     }
-    group.skipTo(compactedRevision);
+    group.skipTo(oldest);
   }
 
   /** Moves a watch that has caught up to the live group, which is not ahead of it. */
@@ -205,6 +213,11 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
 
   get size(): number {
     return this.#watches.size;
+  }
+
+  paused(watch: KeyWatch): void {
+    this.behind.add(watch);
+    this.#all.paused(watch);
   }
 
   watch(id: number, request: WatchRequest): ErrorInfo | null {

@@ -188,7 +188,7 @@ export class WatcherGroup {
       this.index.remove(watch);
       watch.reached(this.#next, interval.first);
       watch.place = 'waiting';
-      watch.owner.behind.add(watch);
+      watch.owner.paused(watch);
       return 0;
     }
     if (interval.first === interval.last) {
@@ -263,6 +263,8 @@ export interface WatchOwner {
   readonly listener: WatchListener;
   /** The client's watches that are not in the live group. */
   readonly behind: Set<KeyWatch>;
+  /** A watch has left its group, because the client cannot receive now. */
+  paused(watch: KeyWatch): void;
 }
 
 /** A group that sends changes to its watches. */

@@ -5,6 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { EtcdStorage, Steps } from '../../front/etcd/etcd-context.js';
 import { KeyValue } from '../../front/etcd/etcd-messages.js';
@@ -26,38 +27,49 @@ const emptyBuckets = 'alarm cluster members members_removed'.split(' ');
 const partBytes = 32 * 1024;
 
 /** See the head of the file. */
-export const etcdStorage: EtcdStorage = { snapshot, hash };
+export const etcdStorage: EtcdStorage = {
+  snapshot: (state) => withFrozenKeys(state, (keys) => snapshot(state, keys)),
+  hash: (state, revision) => withFrozenKeys(state, (keys) => hash(keys, revision)),
+};
 
-function* snapshot(state: StateView): Steps<FilePart> {
+/** @throws QuorateError COMPACTED if the server stops holding the keys between two steps. */
+function* withFrozenKeys<T>(state: StateView, steps: (keys: FrozenKeys) => Steps<T>): Steps<T> {
   const keys = state.freezeKeys();
   try {
-    const buckets = yield* bucketsOf(state, keys);
-    const sha256 = createHash('sha256');
-    let pages: Uint8Array[] = [];
-    for (const page of boltPages(buckets)) {
-      if (page !== null) pages.push(page.bytes);
-      const length = pages.reduce((sum, { length }) => sum + length, 0);
-      if (page === null || (length < partBytes && page.remaining > 0)) yield null;
-      else {
-        const all = Buffer.concat(pages);
-        pages = [];
-        for (let at = 0; at < length; at += partBytes) {
-          const bytes = all.subarray(at, at + partBytes);
-          sha256.update(bytes);
-          yield { bytes, remaining: page.remaining + length - at - bytes.length };
-        }
-      }
+    for (const step of steps(keys)) {
+      yield step;
+      if (keys.isLost) throw new QuorateError('COMPACTED', 'its revision is compacted: try again');
     }
-    yield { bytes: sha256.digest(), remaining: 0 };
   } finally {
     keys.done();
   }
 }
 
+function* snapshot(state: StateView, keys: FrozenKeys): Steps<FilePart> {
+  const buckets = yield* bucketsOf(state, keys);
+  const sha256 = createHash('sha256');
+  let pages: Uint8Array[] = [];
+  for (const page of boltPages(buckets)) {
+    if (page !== null) pages.push(page.bytes);
+    const length = pages.reduce((sum, { length }) => sum + length, 0);
+    if (page === null || (length < partBytes && page.remaining > 0)) yield null;
+    else {
+      const all = Buffer.concat(pages);
+      pages = [];
+      for (let at = 0; at < length; at += partBytes) {
+        const bytes = all.subarray(at, at + partBytes);
+        sha256.update(bytes);
+        yield { bytes, remaining: page.remaining + length - at - bytes.length };
+      }
+    }
+  }
+  yield { bytes: sha256.digest(), remaining: 0 };
+}
+
 /** It reads `state` only before its first step ends, because the state changes afterwards. */
 function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets> {
-  const value = positionOf(keys.compactedRevision, 0, false);
-  const compactions = keys.compactedRevision === 0 ? [] : compactionNames;
+  const value = positionOf(keys.historyFrom, 0, false);
+  const compactions = keys.historyFrom === 0 ? [] : compactionNames;
   const small = {
     ...Object.fromEntries(emptyBuckets.map((name) => [name, []])),
     ...authBuckets(state.auth.state),
@@ -69,13 +81,13 @@ function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets
 
 /** All versions that may still be read or watched, by their positions. Null: none yet. */
 function* keyEntries(keys: FrozenKeys): Generator<BoltEntry | null> {
-  const { revision, compactedRevision } = keys;
+  const { revision, historyFrom } = keys;
   const writer = new ProtobufWriter();
-  for (const version of keys.byAge(compactedRevision, compactedRevision)) {
+  for (const version of keys.byAge(historyFrom, historyFrom)) {
     yield version && entryOf(keys, version, writer);
   }
-  let last = Math.max(1, compactedRevision);
-  for (const { now } of keys.changes(compactedRevision, revision)) {
+  let last = Math.max(1, historyFrom);
+  for (const { now } of keys.changes(historyFrom, revision)) {
     last = now.modRevision;
     yield entryOf(keys, now, writer);
   }
@@ -119,29 +131,24 @@ function* leaseEntries(rows: Iterable<StateRow>): Generator<null, Iterable<BoltE
  * compaction it takes only the ones that are still live at the revision. If no key is live then, it
  * takes those that were live at the compaction. Source: etcd's file `mvcc/hash.go`.
  */
-function* hash(state: StateView, revision: number): Steps<number> {
-  const keys = state.freezeKeys();
-  try {
-    const { compactedRevision } = keys;
-    let liveAt = compactedRevision;
-    for (const version of keys.keysAt(revision)) {
-      if (version !== null) liveAt = revision;
-      if (version !== null) break;
-      yield null;
-    }
-    const writer = new ProtobufWriter();
-    let crc = crc32c(Buffer.from('key'), 0);
-    const add = (version: KeyVersion | null): null => {
-      const entry = version && entryOf(keys, version, writer);
-      if (entry !== null) crc = crc32c(entry.value, crc32c(entry.key, crc));
-      return null;
-    };
-    for (const version of keys.byAge(liveAt, compactedRevision + 1)) yield add(version);
-    for (const { now } of keys.changes(compactedRevision + 1, revision)) yield add(now);
-    yield crc;
-  } finally {
-    keys.done();
+function* hash(keys: FrozenKeys, revision: number): Steps<number> {
+  const { compactedRevision } = keys;
+  let liveAt = compactedRevision;
+  for (const version of keys.keysAt(revision)) {
+    if (version !== null) liveAt = revision;
+    if (version !== null) break;
+    yield null;
   }
+  const writer = new ProtobufWriter();
+  let crc = crc32c(Buffer.from('key'), 0);
+  const add = (version: KeyVersion | null): null => {
+    const entry = version && entryOf(keys, version, writer);
+    if (entry !== null) crc = crc32c(entry.value, crc32c(entry.key, crc));
+    return null;
+  };
+  for (const version of keys.byAge(liveAt, compactedRevision + 1)) yield add(version);
+  for (const { now } of keys.changes(compactedRevision + 1, revision)) yield add(now);
+  yield crc;
 }
 
 const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {

@@ -1,0 +1,89 @@
+/**
+ * Limits how long readers keep compacted changes on this server (`KeyValues.hold`). It also holds
+ * changes for readers that come back later and may never do so: a list in pages, or a watch that
+ * receives a large revision in parts. Source: docs/adr/0113.
+ *
+ * Invariant: every hold ends, after a limited time or when the disk needs its space.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { mebibyte } from '../../base/units.js';
+import type { KeyBook } from '../../machine/keys/key-values.js';
+
+/** How long a client may take between two pages, and for all of them after their revision was
+ * compacted, milliseconds. */
+const pauseMillisMax = 30_000;
+const totalMillisMax = 5 * 60_000;
+
+/** Most revisions that are held for clients. A hold also protects all later revisions. */
+const renewedHoldsMax = 1000;
+
+/** Any hold lasts for this time after its revision was compacted, and at most twice as long,
+ * milliseconds. It must suffice for the state check, which reads all keys slowly. */
+const periodMillis = 30 * 60_000;
+
+/** The disk is short when less than this share of the held bytes is free. Fewer held bytes than
+ * `heldBytesMin` are not worth the failure of a read. */
+const freeShare = 0.5;
+const heldBytesMin = mebibyte;
+
+/** A hold that ends unless it is renewed. Its times are monotonic milliseconds. */
+interface RenewedHold {
+  readonly release: () => void;
+  usedAt: number;
+  /** The last use before the revision was compacted. */
+  currentAt: number;
+}
+
+export interface ReadHoldsDeps {
+  readonly clock: Clock;
+  /** The last known figures; null: unknown. @default unknown */
+  readonly diskSpace?: () => { readonly freeBytes: number } | null;
+}
+
+/** The holds of one member. */
+export class ReadHolds {
+  readonly #keys: KeyBook;
+  readonly #deps: ReadHoldsDeps;
+  readonly #byRevision = new Map<number, RenewedHold>();
+  /** When the present period began, and what was compacted by then. */
+  #period = { beganAt: Number.NEGATIVE_INFINITY, historyFrom: 0 };
+
+  constructor(keys: KeyBook, deps: ReadHoldsDeps) {
+    this.#keys = keys;
+    this.#deps = deps;
+  }
+
+  /** Holds the changes from a revision on until their reader comes back. Only time ends this: a
+   * server cannot tell the readers of a revision apart, and a client may repeat its last page. */
+  renew(revision: number): void {
+    const now = this.#deps.clock.monotonicMillis();
+    const hold = this.#byRevision.get(revision);
+    if (hold !== undefined) {
+      hold.usedAt = now;
+      if (revision >= this.#keys.historyFrom) hold.currentAt = now;
+    } else if (this.#byRevision.size < renewedHoldsMax) {
+      const release = this.#keys.hold(revision);
+      this.#byRevision.set(revision, { release, usedAt: now, currentAt: now });
+    }
+  }
+
+  /** Once a tick. */
+  ticked(): void {
+    const keys = this.#keys;
+    const now = this.#deps.clock.monotonicMillis();
+    for (const [revision, { release, usedAt, currentAt }] of this.#byRevision) {
+      if (now - usedAt < pauseMillisMax && now - currentAt < totalMillisMax) continue;
+      this.#byRevision.delete(revision);
+      release();
+    }
+    if (now - this.#period.beganAt >= periodMillis) {
+      keys.endHoldsBefore(this.#period.historyFrom);
+      this.#period = { beganAt: now, historyFrom: keys.historyFrom };
+    }
+    const { heldBytes } = keys;
+    if (heldBytes < heldBytesMin) return;
+    const freeBytes = this.#deps.diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
+    if (freeBytes < heldBytes * freeShare) keys.endHoldsBefore(keys.historyFrom);
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * A list that is read in pages keeps its revision through a compaction. No reader does so for ever.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { QuorateError } from '../../src/base/errors.js';
+import type { RangeOp } from '../../src/machine/commands/key-commands.js';
+import type { Machine } from '../../src/machine/machine.js';
+import { StateHashing } from '../../src/replica/health/state-check.js';
+import type { Member } from '../../src/replica/member.js';
+import { LocalReads } from '../../src/replica/reads/local-reads.js';
+import { ReadHolds } from '../../src/replica/reads/read-holds.js';
+import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
+import { Bench } from '../machine/fixtures.js';
+import { range, remove } from '../machine/key-ops.js';
+import { HandClock } from './hand-clock.js';
+
+/** A server on which a list of `a`, `b` and `c` has begun. Then its revision was compacted. */
+class Stage {
+  readonly #bench = new Bench();
+  readonly #clock = new HandClock();
+  readonly #holds = new ReadHolds(this.#bench.machine.keyChanges, { clock: this.#clock });
+  readonly #reads: LocalReads;
+
+  /** @param idleMillis for so long before, other lists have read that revision */
+  constructor(idleMillis = 0) {
+    const bench = this.#bench;
+    const member = { machine: bench.machine, holds: this.#holds } as unknown as Member;
+    const serving = () => ({ ok: true, value: member }) as const;
+    this.#reads = new LocalReads({ clock: this.#clock, serving });
+    for (const key of ['a', 'b', 'c']) bench.put(key, `old ${key}`);
+    for (let millis = 0; millis <= idleMillis; millis += 20_000) {
+      if (millis > 0) this.pass(20_000);
+      this.read('a', { revision: 0, page: 'first' });
+    }
+    for (const key of ['a', 'b', 'c']) bench.put(key, 'new');
+    bench.apply({ op: 'compactKeys', tag: null, revision: bench.machine.revision });
+  }
+
+  /** Sweeps, and reads a page of one key. @returns its value, or the code of the error */
+  read(from: string, how: Partial<RangeOp> = { page: 'next' }): string {
+    while (this.#bench.machine.sweep());
+    let found = '';
+    const op = range(`${from}..`, { revision: 4, limit: 1, ...how });
+    this.#reads.readKeys(op, 'stale', (outcome) => {
+      if (!outcome.ok) found = outcome.error.code;
+      else if (outcome.value.result.kind === 'range') {
+        found = new TextDecoder().decode(outcome.value.result.keys[0]?.value);
+      }
+    });
+    return found;
+  }
+
+  pass(millis: number): void {
+    this.#clock.pass(millis);
+    this.#holds.ticked();
+  }
+}
+
+test('a list outlasts a compaction, however often other lists read their last page', () => {
+  const stage = new Stage();
+  assert.equal(
+    ['c', 'c', 'c', 'b', 'c'].map((from) => stage.read(from)),
+    ['old c', 'old c', 'old c', 'old b', 'old c'],
+  );
+});
+
+test('other reads of a held revision are refused once it is compacted', () => {
+  const stage = new Stage();
+  assert.is(stage.read('a', { page: 'first' }), 'COMPACTED');
+  assert.is(stage.read('a', {}), 'COMPACTED', "as etcd's ranges");
+});
+
+test('a hold ends after a pause of 30 seconds', () => {
+  const stage = new Stage();
+  stage.pass(29_999);
+  assert.is(stage.read('b'), 'old b');
+  stage.pass(30_000);
+  assert.is(stage.read('b'), 'COMPACTED');
+});
+
+test('a hold ends after five minutes, though it is used', () => {
+  const stage = new Stage(280_000);
+  for (let seconds = 20; seconds <= 300; seconds += 20) {
+    stage.pass(20_000);
+    assert.is(stage.read('b'), seconds < 300 ? 'old b' : 'COMPACTED', `after ${seconds} s`);
+  }
+});
+
+/** Begins a read. @returns a function that finishes it, and says whether that has succeeded */
+type Reader = (machine: Machine) => () => boolean;
+
+function inSteps(steps: Generator<unknown>): () => boolean {
+  steps.next();
+  return () => {
+    try {
+      for (const _ of steps);
+      return true;
+    } catch (error) {
+      assert.is(error instanceof QuorateError && error.code, 'COMPACTED');
+      return false;
+    }
+  };
+}
+
+const readers: Readonly<Record<string, Reader>> = {
+  'a range': (machine) => {
+    const scan = machine.scanKeys(range('..'));
+    scan.step(1);
+    return () => !('code' in (scan.step(1000) as object));
+  },
+  'the state check': (machine) => {
+    const clock = new HandClock();
+    const hashes: (string | null)[] = [];
+    new StateHashing(machine, clock, (hash) => void hashes.push(hash));
+    return () => {
+      while (hashes.length === 0) clock.pass(8);
+      return hashes[0] !== null;
+    };
+  },
+  "etcd's snapshot": (machine) => inSteps(etcdStorage.snapshot(machine)),
+  "etcd's hash": (machine) => inSteps(etcdStorage.hash(machine, machine.revision)),
+};
+
+/** Minutes for which a reader holds 2 MB, the free bytes of the disk, and whether it may go on. */
+const waits = [
+  [29, 2_000_000, true],
+  [60, 2_000_000, false],
+  [1, 500_000, false],
+] as const;
+
+for (const [name, begin] of Object.entries(readers)) {
+  test(`a hold ends within an hour, or when the disk is short: ${name}`, () => {
+    for (const [minutes, freeBytes, isKept] of waits) {
+      const [bench, clock] = [new Bench(), new HandClock()];
+      const { machine } = bench;
+      const holds = new ReadHolds(machine.keyChanges, { clock, diskSpace: () => ({ freeBytes }) });
+      for (let i = 0; i < 20; i++) bench.put(`${i}`, 'v'.repeat(100_000));
+      const finish = begin(machine);
+      bench.apply({ ...remove('..'), tag: null });
+      bench.apply({ op: 'compactKeys', tag: null, revision: machine.revision });
+      for (let minute = 0; minute < minutes; minute++) {
+        clock.pass(60_000);
+        holds.ticked();
+        while (machine.sweep());
+      }
+      assert.equal(
+        [finish(), machine.keyChanges.heldBytes > 0],
+        [isKept, isKept],
+        `${minutes} min`,
+      );
+    }
+  });
+}
+
+test.run();
