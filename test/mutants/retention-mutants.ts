@@ -122,7 +122,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/machine/streams/streams.ts',
     from: 'conditions?.claim?.key.length ?? 0',
     to: '0',
-    killer: { file: 'machine/user-holdings.test.ts', test: 'claims of appends' },
+    killer: { file: 'machine/user-holdings.test.ts', test: 'all that a user keeps counts' },
     why: 'an empty record keeps megabytes of log',
   },
   {
@@ -130,7 +130,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/machine/streams/stream.ts',
     from: 'this.rowBytes + records',
     to: 'this.rowBytes',
-    killer: { file: 'replica/state-quota.test.ts', test: 'full store: records' },
+    killer: { file: 'replica/state-quota.test.ts', test: 'gets out of the full store' },
     why: 'streams fill the disk',
   },
   {
@@ -154,7 +154,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/replica/health/state-quota.ts',
     from: '!this.#addsFurtherGroup(command)',
     to: 'true',
-    killer: { file: 'replica/state-quota.test.ts', test: 'full store: open records' },
+    killer: { file: 'replica/state-quota.test.ts', test: 'gets out of the full store' },
     why: 'groups multiply the size of a full store',
   },
   {

@@ -76,7 +76,7 @@ export const watchMutants: readonly Mutant[] = [
     name: 'compacted-skipped-in-silence',
     traps: [54],
     file: 'src/replica/watches/key-watches.ts',
-    from: 'if (group.next >= compactedRevision) return;',
+    from: 'if (group.next >= oldest) return;',
     to: 'if (group.next >= 0) return;',
     killer: { file: serverTest, test: 'trap 54: a compaction takes nothing from' },
     why: 'a watch of a forgotten revision begins later than it asked, and nobody reports it',

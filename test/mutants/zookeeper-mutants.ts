@@ -35,7 +35,7 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-cached-list-stale',
     file: tree,
-    from: 'else names.splice(positionOf(name, names), 1);',
+    from: 'else names.splice(position, 1);',
     to: '',
     killer: { file: 'machine/znode-tree.test.ts', test: 'no result depends' },
     why: 'a server lists a node that is deleted, and a lock is never taken',
