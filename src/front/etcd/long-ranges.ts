@@ -25,7 +25,7 @@ import { keyValue } from './key-requests.js';
 type Response = Writable<typeof RangeResponse.fields>;
 
 /** A page is the server's own read, with the limits of a reply. */
-const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0, isHeld: true };
+const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0 };
 
 /** Go's client takes no longer message. */
 const responseBytesMax = 2 ** 31 - mebibyte;
