@@ -4,7 +4,14 @@
  * compiler checks that. The order of the lines is the order of the rows.
  */
 
-import { type Format, record, union, type Variant, type Variants } from '../wire/bytes/format.js';
+import {
+  type Format,
+  record,
+  u64,
+  union,
+  type Variant,
+  type Variants,
+} from '../wire/bytes/format.js';
 import { error } from '../wire/bytes/refusal-format.js';
 import { authFormat } from './auth/auth-format.js';
 import {
@@ -33,6 +40,7 @@ const anyReply: Format<Reply> = {
 };
 
 const keptReply = { code: 8, place: 'among', body: record({ reply: anyReply }) } as const;
+const longReply = { code: 24, place: 'among', body: record({ bytes: u64 }) } as const;
 
 const formats = {
   policy: policyFormat,
@@ -41,7 +49,7 @@ const formats = {
   alarms: alarmFormat,
   leases: leaseFormat,
   keys: keyFormat,
-  sessions: { ...sessionFormat, rows: { ...sessionFormat.rows, reply: keptReply } },
+  sessions: { ...sessionFormat, rows: { ...sessionFormat.rows, reply: keptReply, longReply } },
   streams: streamFormat,
   groups: groupFormat,
   idempotency: idempotencyFormat,

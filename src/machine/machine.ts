@@ -93,7 +93,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly leases: Leases;
   readonly store: KeyValues;
   readonly keys: KeyTransactions;
-  readonly sessions = new Sessions();
+  readonly sessions: Sessions;
   readonly streamTable: StreamTable;
   readonly streams: Streams;
   readonly groups: Groups;
@@ -114,6 +114,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     this.leases = new Leases(this);
     this.store = new KeyValues(this);
     this.keys = new KeyTransactions(this.store, this);
+    this.sessions = new Sessions(rows);
     this.streamTable = new StreamTable(rows);
     this.streams = new Streams(this);
     this.groups = new Groups(this);

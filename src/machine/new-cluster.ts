@@ -12,6 +12,7 @@
 import { revisionSkippedMax } from '../base/limits.js';
 import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.js';
 import type { HistoryRow, StateRow } from './snapshot/state-rows.js';
+import { table } from './store/tables.js';
 
 /** A clock that shows less, a time in 2001, was never set. */
 const clockMicrosMin = 1_000_000_000_000_000;
@@ -89,6 +90,10 @@ export function* rowsForNewCluster(
       case 'alarm':
       case 'session':
       case 'reply':
+      case 'longReply':
+        break;
+      case 'stored':
+        if (row.key[0] !== table.sessionReplies.charCodeAt(0)) yield row;
         break;
       case 'lease':
         // Its holder could not renew it meanwhile, so its full duration begins again.

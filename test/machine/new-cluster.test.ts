@@ -13,6 +13,8 @@ import {
   rowsForNewCluster,
 } from '../../src/machine/new-cluster.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
+import { rowsIn } from '../../src/machine/store/rows.js';
+import { table, withPrefix } from '../../src/machine/store/tables.js';
 import { Bench, base, configurationOf, outcome, text } from './fixtures.js';
 import { range } from './key-ops.js';
 import { timeCheckpoint } from './time-checkpoint.js';
@@ -71,9 +73,12 @@ test('revisions are skipped once, only forwards, and within a limit', () => {
 test('sessions end: what they ask for is answered by nobody else', () => {
   const bench = new Bench();
   const session = bench.register();
-  bench.put('a', '1', { session, sequence: 1, acknowledgedBelow: 1 });
+  bench.put('a', '1'.repeat(5000), { session, sequence: 1, acknowledgedBelow: 1 });
+  const other = { session: bench.register(), sequence: 1, acknowledgedBelow: 1 };
+  bench.apply({ op: 'deleteRange', key: text('a'), end: null, prevKv: true, tag: other });
   const machine = reborn(bench);
   assert.is(machine.sessionCount, 0);
+  assert.equal([...rowsIn(machine.rows, withPrefix(table.sessionReplies))], []);
   const meta = { index: machine.appliedIndex + 1, term: 2, timeMillis: 9000 };
   const tag = { session, sequence: 2, acknowledgedBelow: 1 };
   const put = {

@@ -7,11 +7,14 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
+import { MachineRestoring } from '../../src/machine/restoring.js';
 import {
   repliesBytesMax,
   sessionsMax,
   storedRepliesMax,
 } from '../../src/machine/sessions/sessions.js';
+import { rowsIn } from '../../src/machine/store/rows.js';
+import { table, withPrefix } from '../../src/machine/store/tables.js';
 import { Bench, outcome } from './fixtures.js';
 import { put, remove, txn } from './key-ops.js';
 
@@ -292,6 +295,31 @@ test('large replies are bounded: for a session by waiting, for all by the least 
   assert.is(outcome(bench.put('k', 'v', tag(idle, 2))), 'put', 'it kept nothing large');
   const newest = others.at(-1) as number;
   assert.is(swap(newest, 2, 2), 'put');
+});
+
+test('a long reply is a row until it is acknowledged, and no checkpoint encodes it again', () => {
+  const bench = new Bench();
+  const rows = () => [...rowsIn(bench.machine.rows, withPrefix(table.sessionReplies))].length;
+  const value = 'v'.repeat(5000);
+  const session = bench.register();
+  const swap = (sequence: number, below: number) => {
+    return { ...put('k', value, { prevKv: true }), tag: tag(session, sequence, below) };
+  };
+  bench.put('k', value);
+  const replies = [1, 2, 3].map((sequence) => bench.apply(swap(sequence, 1)));
+  assert.equal([rows(), bench.apply(swap(2, 1))], [3, replies[1]]);
+  bench.apply(swap(4, 3));
+  assert.is(rows(), 2);
+  const frozen = bench.machine.freeze();
+  const restoring = new MachineRestoring(frozen);
+  for (const row of { [Symbol.iterator]: () => frozen.rows }) {
+    assert.is.not(row.kind, 'reply');
+    restoring.take(row);
+  }
+  const meta = bench.meta();
+  assert.equal(restoring.finish().apply(meta, swap(3, 3)), replies[2]);
+  bench.machine.apply(meta, { op: 'closeSession', session });
+  assert.is(rows(), 0);
 });
 
 test('short replies count too, so that all sessions together cannot keep millions', () => {

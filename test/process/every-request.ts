@@ -25,7 +25,7 @@ const grpcBytes = 1_570_000;
 const zooKeeperBytes = 1_048_000;
 
 /** The limits of the fields of the native protocol. Its encoder enforces them. */
-const nativeBytes = [commandBytesMax - 1024, keyBytesMax, 2 ** 16 - 1, 4096, 255, 1];
+const nativeBytes = [commandBytesMax - 1024, keyBytesMax, 2 ** 16 - 1, 4096, 255, 128, 1];
 
 /** These answer only when their name has data, so a later request shows that they were read. */
 const waiting = ['Observe', 'Follow', 'awaitGroup', 'watch', 'follow', 'followPrefix'];
@@ -42,7 +42,7 @@ function enlargementsOf(value: unknown): readonly Variant[] {
   if (typeof value === 'string') return [(bytes) => value.padEnd(bytes, 'k')];
   if (typeof value !== 'object' || value === null) return [];
   if (Array.isArray(value)) {
-    const repeated = () => Array.from({ length: batchRecordsMax }, () => value[0]);
+    const repeated = (bytes: number) => Array(Math.min(bytes, batchRecordsMax)).fill(value[0]);
     const ofItem = enlargementsOf(value.at(-1)).map((item) => (bytes: number) => [item(bytes)]);
     return value.length === 0 ? [] : [repeated, ...ofItem];
   }

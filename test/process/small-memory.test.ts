@@ -54,6 +54,8 @@ const environment = { NODE_OPTIONS: `--max-old-space-size=${memoryMiB / 2}` };
 const timeoutMillis = 600_000;
 
 const value = Buffer.alloc(mebibyte, 'v');
+/** Most values differ at their beginning. Equal ones take long to sort. */
+const largeValue = (n: number): Buffer => (n < 20 ? value : Buffer.from(value).fill(`${n}`, 0, 8));
 const prefixOf = (prefix: string) => ({ key: text(`${prefix}/`), range_end: text(`${prefix}0`) });
 const everything = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
 
@@ -184,9 +186,11 @@ step('a lease gets many small keys', async () => {
 step('a follower with data catches up by a snapshot that is larger than its memory', async () => {
   const follower = servers.all.find((server) => server.address !== address) as ServerProcess;
   const before = sample(40, 1000);
-  await forEach(before, 8, (n) => client.put(`large/${n}`, value));
+  await forEach(before, 8, (n) => client.put(`large/${n}`, largeValue(n)));
   await follower.kill();
-  await forEach(largeKeys - before, 8, (n) => client.put(`large/${before + n}`, value));
+  await forEach(largeKeys - before, 8, (n) =>
+    client.put(`large/${before + n}`, largeValue(before + n)),
+  );
   const from = follower.lines.length;
   await servers.start(follower, { environment });
   const { commitIndex } = await client.status();
@@ -199,7 +203,7 @@ step('a follower with data catches up by a snapshot that is larger than its memo
 });
 
 step('large values are written again and again', async () => {
-  await forEach(sample(200, 6000), 16, (n) => client.put(`large/${n % largeKeys}`, value));
+  await forEach(sample(200, 6000), 16, (n) => client.put(`large/${n % largeKeys}`, largeValue(n)));
 });
 
 step('the library sends its largest writes', async () => {
@@ -261,7 +265,7 @@ step("etcd's clients list everything, also during compactions", async () => {
   assert.ok(all.status === 0 && all.bytes > largeKeys * mebibyte, JSON.stringify(all));
   const sorted = await range({ ...everything, sort_order: 2, sort_target: 4 });
   assert.ok(sorted.status === 8 || sorted.bytes > largeKeys * mebibyte, JSON.stringify(sorted));
-  const txn = { success: listOf(128, () => ({ request_range: everything })) };
+  const txn = { success: listOf(128, () => ({ request_range: prefixOf('large') })) };
   assert.is((await count('/etcdserverpb.KV/Txn', [etcd.TxnRequest, txn])).status, 8);
   const json = { key: 'AA==', range_end: 'AA==' };
   assert.ok((await countHttp('/v3/kv/range', json)).bytes > largeKeys * mebibyte);

@@ -86,6 +86,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     firstKept: counter,
   }),
   fc.record({ kind: fc.constant('reply' as const), reply }),
+  fc.record({ kind: fc.constant('longReply' as const), bytes: counter }),
   fc.record({
     kind: fc.constant('stream' as const),
     name: label,

@@ -10,18 +10,24 @@
 
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { StoreDamageError } from '../../base/store.js';
 import type { Index } from '../../raft/types.js';
 import type { Caller } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply, SessionCommand } from '../commands/commands.js';
 import type { KeyResult, KeyValue } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
+import { reply as replyFormat } from '../formats.js';
 import {
   type CallerRow,
+  type LongReplyRow,
   type ReplyRow,
   type SessionRow,
   StateRowError,
 } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
+import { decodeRow, encodeRow } from '../store/row-values.js';
+import type { Rows } from '../store/rows.js';
+import { numberKey, table } from '../store/tables.js';
 
 /** Most sessions. One more closes the least recently used one. */
 export const sessionsMax = 10_000;
@@ -35,6 +41,10 @@ const sessionBytesMax = 8 * 1024 * 1024;
 /** Most such bytes of all sessions. Above it, sessions that store more than their equal share are
  * closed, the least recently used first. */
 export const repliesBytesMax = 64 * 1024 * 1024;
+
+/** A reply with more bytes of keys than this is a row of the store: each checkpoint encodes all
+ * replies on the heap again. The lower limit applies while all replies take more than `busyFrom`. */
+const heapReplyBytes = { max: 4096, busyMax: 256, busyFrom: 8 * 1024 * 1024 };
 
 /** A user with more than this share of either limit loses its own sessions first. */
 const userShare = 1 / 4;
@@ -53,6 +63,9 @@ export type Admission =
 
 const proceed: Admission = { kind: 'proceed' };
 
+/** A reply, or the `replyBytes` of one that is a row. */
+type Kept = Reply | number;
+
 interface Session {
   readonly id: number;
   /** Whose permissions its commands need; null: they need none. */
@@ -63,16 +76,17 @@ interface Session {
   /** Sequence of the first stored reply; all earlier ones are deleted. */
   firstKept: number;
   /** Replies of firstKept … nextSequence − 1. They begin at position `head`. */
-  replies: (Reply | null)[];
+  replies: (Kept | null)[];
   head: number;
   /** Bytes of the stored replies (`replyBytes`). */
   bytes: number;
 }
 
-type Row = SessionRow | CallerRow | ReplyRow;
+type Row = SessionRow | CallerRow | ReplyRow | LongReplyRow;
 
 /** All sessions of a machine. */
 export class Sessions implements StatePart<SessionCommand, Row> {
+  readonly #rows: Rows;
   /** In the order of their last use, the least recent first. */
   readonly #byId = new Map<number, Session>();
   #newest = 0;
@@ -80,6 +94,10 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   #epoch = 0;
   /** Bytes of all stored replies. */
   #bytes = 0;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
 
   get size(): number {
     return this.#byId.size;
@@ -115,7 +133,10 @@ export class Sessions implements StatePart<SessionCommand, Row> {
 
   /** Closes a session. No effect if it does not exist. */
   close(id: number): void {
-    this.#bytes -= this.#byId.get(id)?.bytes ?? 0;
+    const session = this.#byId.get(id);
+    if (session === undefined) return;
+    this.#deleteRows(session, session.nextSequence);
+    this.#bytes -= session.bytes;
     this.#byId.delete(id);
   }
 
@@ -166,10 +187,12 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     assert(known !== undefined, 'a reply is stored in the session that admitted the command');
     const session = this.#thawed(known);
     assert(tag.sequence === session.nextSequence, 'a session moves by one sequence at a time');
-    session.replies.push(reply);
+    const kept = this.#keep(tag, reply);
+    session.replies.push(kept);
     session.nextSequence++;
     const before = session.bytes;
-    session.bytes += replyBytes(reply);
+    session.bytes += replyBytes(kept);
+    this.#deleteRows(session, tag.acknowledgedBelow);
     forget(session, tag.acknowledgedBelow);
     this.#use(session);
     this.#bytes += session.bytes - before;
@@ -187,6 +210,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   restore(row: Row): void {
     if (row.kind === 'caller') return this.#restoreCaller(row.caller);
     if (row.kind === 'reply') return this.#restoreReply(row.reply);
+    if (row.kind === 'longReply') return this.#restoreReply(row.bytes);
     this.restored();
     const { id, nextSequence, firstKept } = row;
     const count = nextSequence - firstKept;
@@ -208,7 +232,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     session.caller = caller;
   }
 
-  #restoreReply(reply: Reply): void {
+  #restoreReply(reply: Kept): void {
     const session = this.#byId.get(this.#newest);
     if (session === undefined || missingReplies(session) === 0) {
       throw new StateRowError('a reply of no session');
@@ -234,7 +258,27 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     this.#use(session);
     const reply = session.replies[session.head + (sequence - session.firstKept)];
     assert(reply !== undefined && reply !== null, 'an unacknowledged reply is kept');
-    return { kind: 'repeat', reply };
+    if (typeof reply !== 'number') return { kind: 'repeat', reply };
+    const row = this.#rows.get(rowKey(session.id, sequence));
+    if (row === null) throw new StoreDamageError(`a reply of session ${session.id} is missing`);
+    return { kind: 'repeat', reply: decodeRow(replyFormat, row) };
+  }
+
+  /** Writes a long reply to its row. */
+  #keep({ session, sequence }: SessionTag, reply: Reply): Kept {
+    if (reply.kind !== 'put' && reply.kind !== 'deleted' && reply.kind !== 'txn') return reply;
+    const { max, busyMax, busyFrom } = heapReplyBytes;
+    if (resultBytes(reply) <= (this.#bytes > busyFrom ? busyMax : max)) return reply;
+    this.#rows.put(rowKey(session, sequence), encodeRow(replyFormat, reply));
+    return replyBytes(reply);
+  }
+
+  /** Deletes the rows of a session's replies before a sequence. */
+  #deleteRows({ id, replies, head, firstKept }: Session, below: number): void {
+    for (let sequence = firstKept; sequence < below; sequence++) {
+      const isRow = typeof replies[head + sequence - firstKept] === 'number';
+      if (isRow) this.#rows.delete(rowKey(id, sequence));
+    }
   }
 
   /** Closes sessions until `repliesBytesMax` is kept. */
@@ -278,9 +322,16 @@ function* rowsOf(sessions: readonly Session[]): Generator<Row> {
     yield { kind: 'session', id, nextSequence, firstKept };
     if (caller !== null) yield { kind: 'caller', caller };
     for (let at = head; at < replies.length; at++) {
-      yield { kind: 'reply', reply: replies[at] as Reply };
+      const reply = replies[at] as Kept;
+      yield typeof reply === 'number'
+        ? { kind: 'longReply', bytes: reply }
+        : { kind: 'reply', reply };
     }
   }
+}
+
+function rowKey(session: number, sequence: number): string {
+  return table.sessionReplies + numberKey(session) + numberKey(sequence);
 }
 
 function missingReplies({ nextSequence, firstKept, replies }: Session): number {
@@ -291,14 +342,14 @@ function missingReplies({ nextSequence, firstKept, replies }: Session): number {
 function bytesFrom({ replies, head, firstKept }: Session, sequence: number): number {
   let bytes = 0;
   for (let at = head + Math.max(0, sequence - firstKept); at < replies.length; at++) {
-    bytes += replyBytes(replies[at] as Reply);
+    bytes += replyBytes(replies[at] as Kept);
   }
   return bytes;
 }
 
 function forget(session: Session, below: number): void {
   while (session.firstKept < below) {
-    session.bytes -= replyBytes(session.replies[session.head] as Reply);
+    session.bytes -= replyBytes(session.replies[session.head] as Kept);
     session.replies[session.head++] = null;
     session.firstKept++;
   }
@@ -314,14 +365,15 @@ function refused(code: ErrorInfo['code'], message: string): Admission {
 }
 
 /** Estimated bytes of a reply. Short ones count too: there can be millions of them. */
-function replyBytes(reply: Reply): number {
-  return resultCost + contentBytes(reply);
+function replyBytes(reply: Kept): number {
+  return typeof reply === 'number' ? reply : resultCost + contentBytes(reply);
 }
 
 function contentBytes(reply: Reply): number {
   switch (reply.kind) {
     case 'refused':
-      return resultCost + reply.error.message.length;
+      // Not the length of its message, which may differ between versions of the program.
+      return 2 * resultCost;
     case 'streamChanged':
       return resultCost * (2 + reply.state.views.length);
     case 'put':

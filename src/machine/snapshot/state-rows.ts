@@ -271,6 +271,12 @@ export interface ReplyRow {
   readonly reply: Reply;
 }
 
+/** Such a reply that is a row of the store, and the bytes that it counts as. */
+export interface LongReplyRow {
+  readonly kind: 'longReply';
+  readonly bytes: number;
+}
+
 /** Rows of time checkpoints and streams; streams come by ascending name. */
 export type StreamRows =
   | StreamTableRow
@@ -298,6 +304,7 @@ export type StateRow =
   | SessionRow
   | CallerRow
   | ReplyRow
+  | LongReplyRow
   | StreamRows
   | GroupRow
   | LostGroupRow

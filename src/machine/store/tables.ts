@@ -37,6 +37,8 @@ export const table = {
   replies: 'r',
   /** When they end. */
   replyDeadlines: 'q',
+  /** The long replies that sessions store. */
+  sessionReplies: 's',
   /** The leases of users with a limit. */
   leaseHolders: 'o',
   /** How much these users have written lately. */

@@ -12,6 +12,7 @@
 import type { ReadableStore } from '../../base/store.js';
 import { type RowChanges, type RowReader, StoreDamageError } from '../../base/store.js';
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
+import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Machine } from '../../machine/machine.js';
 import { MachineRestoring } from '../../machine/restoring.js';
 import { StateDigest } from '../../machine/snapshot/state-digest.js';
@@ -113,5 +114,5 @@ export function restoreCheckpoint(header: SnapshotHeader, store: ReadableStore):
 }
 
 function isEqual(stored: Uint8Array | null, chunk: Uint8Array): boolean {
-  return stored?.length === chunk.length && stored.every((byte, i) => byte === chunk[i]);
+  return stored?.length === chunk.length && compareBytes(stored, chunk) === 0;
 }
