@@ -4,7 +4,7 @@
  * within 10 minutes, because the leader has no schedule, space or folder, the next member tries.
  *
  * The command `quorate snapshot save` takes the backup in a process of its own. It reads the file
- * back before that gets its final name, and uses neither memory nor time of the server.
+ * back before that gets its final name, and uses neither heap nor time of the server.
  *
  * Invariants: old backups are deleted only after a new one is complete and verified. The server
  * never waits for their folder, which may be on an unreachable network disk. It never creates that
@@ -215,7 +215,11 @@ export async function saveByCommand(
   if (clusterId !== null) words.push('--cluster-id', clusterId);
   const secret = secretFile();
   if (secret !== null) words.push('--secret-file', secret);
-  await execute(process.execPath, [...ownProgram, ...words]);
+  // It shares the memory of this server's container. By default, V8 and glibc would keep about
+  // 100 MiB more for garbage.
+  const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --max-semi-space-size=2`;
+  const environment = { ...process.env, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
+  await execute(process.execPath, [...ownProgram, ...words], environment);
 }
 
 interface Running {
@@ -236,9 +240,9 @@ function targetOf({ host, port }: ServerConfig, addresses: readonly string[]): s
  * with the error message of the command.
  * @returns its output
  */
-function execute(command: string, words: readonly string[]): Promise<string> {
+function execute(command: string, words: readonly string[], env = process.env): Promise<string> {
   return new Promise((resolve, reject) => {
-    const child = execFile(command, words, (error, output, errors) => {
+    const child = execFile(command, words, { env }, (error, output, errors) => {
       process.off('exit', interrupt);
       const reason = errors.trim().replace(/^quorate: /, '');
       if (error === null) resolve(output);

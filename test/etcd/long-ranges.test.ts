@@ -32,7 +32,7 @@ function server() {
     const result = machine.scanKeys(op).step(Number.POSITIVE_INFINITY) ?? {};
     answer('code' in result ? { ok: false, error: result } : { ok: true, value: { result } });
   };
-  const options = { responseBytesMax: 5_000_000 };
+  const options = { responseBytesMax: 10_000_000 };
   const context = { clock, options, state: machine, replica: { readKeys } };
   const ranges = new LongRanges(context as unknown as EtcdContext);
   const list = (limit = 0) => {

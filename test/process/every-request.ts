@@ -57,7 +57,9 @@ function variantsOf(request: object): readonly Variant<object>[] {
 }
 
 function answered(name: string, call: Promise<unknown>): Promise<unknown> {
-  return within(120_000, `an answer to ${name}`, call);
+  return within(120_000, `an answer to ${name}`, call).catch((error: Error) => {
+    throw new Error(`${name}: ${error.message} (${error.cause})`, { cause: error });
+  });
 }
 
 /** The native protocol. */

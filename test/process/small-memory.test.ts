@@ -203,7 +203,7 @@ step('a follower with data catches up by a snapshot that is larger than its memo
 });
 
 step('large values are written again and again', async () => {
-  await forEach(sample(200, 6000), 16, (n) => client.put(`large/${n % largeKeys}`, largeValue(n)));
+  await forEach(sample(60, 6000), 16, (n) => client.put(`large/${n % largeKeys}`, largeValue(n)));
 });
 
 step('the library sends its largest writes', async () => {

@@ -69,7 +69,7 @@ export interface StoreFile {
 /** The limits for the pages that all long ranges keep, and for a response that is encoded at once,
  * bytes. The second is in memory several times, and blocks the server meanwhile. */
 export function responseLimits({ responseBytesMax = 256 * 1024 * 1024 }: EtcdOptions) {
-  return { kept: responseBytesMax, atOnce: responseBytesMax / 4 };
+  return { kept: responseBytesMax / 2, atOnce: responseBytesMax / 4 };
 }
 
 /** Executes commands and makes response headers for the services. */
