@@ -22,6 +22,8 @@ const test = testWith(root, namespaces('--mount'));
 const soak = soakWith(root, namespaces('--mount'));
 
 const mebibyte = 1024 * 1024;
+/** The default quota would reject writes before the disk is full. */
+const noQuota = ['--state-bytes-max', '0'];
 /** Commands of the system, for root. */
 const system = { mount: 'mount', unmount: 'umount' };
 
@@ -51,7 +53,7 @@ class SmallDisk {
 }
 
 test('the only voter refuses writes while its disk is full, and takes them again', async () => {
-  const servers = new Servers();
+  const servers = new Servers(noQuota);
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '100m');
   try {
     const server = await servers.place('small');
@@ -115,7 +117,7 @@ test('the only voter refuses writes while its disk is full, and takes them again
 });
 
 test('a server starts again on a disk that is full to the last block', async () => {
-  const servers = new Servers();
+  const servers = new Servers(noQuota);
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '24m');
   try {
     const server = await servers.place('small');
@@ -146,7 +148,7 @@ test('a server starts again on a disk that is full to the last block', async () 
 });
 
 soak('a server whose disk is full of keys starts again, and deleting them frees it', async () => {
-  const servers = new Servers(['--state-bytes-max', '0']);
+  const servers = new Servers(noQuota);
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '64m');
   try {
     const server = await servers.place('small');
@@ -176,7 +178,7 @@ soak('a server whose disk is full of keys starts again, and deleting them frees 
 });
 
 test('a leader whose disk fills hands over, and catches up when it has space', async () => {
-  const servers = new Servers(['--stabilisation', '300']);
+  const servers = new Servers([...noQuota, '--stabilisation', '300']);
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '70m');
   try {
     const small = await servers.place('small');
