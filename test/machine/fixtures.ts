@@ -84,3 +84,11 @@ export function text(value: string): Uint8Array {
 export function outcome(reply: Reply): string {
   return reply.kind === 'refused' ? reply.error.code : reply.kind;
 }
+
+/** The number of rows in a table of the store. */
+export function countRows(machine: Machine, letter: string): number {
+  const { rows, done } = machine.freeze();
+  const all = [...{ [Symbol.iterator]: () => rows }];
+  done();
+  return all.filter((row) => row.kind === 'stored' && row.key[0] === letter.charCodeAt(0)).length;
+}

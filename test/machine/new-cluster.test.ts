@@ -13,9 +13,8 @@ import {
   rowsForNewCluster,
 } from '../../src/machine/new-cluster.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
-import { rowsIn } from '../../src/machine/store/rows.js';
-import { table, withPrefix } from '../../src/machine/store/tables.js';
-import { Bench, base, configurationOf, outcome, text } from './fixtures.js';
+import { table } from '../../src/machine/store/tables.js';
+import { Bench, countRows, base, configurationOf, outcome, text } from './fixtures.js';
 import { range } from './key-ops.js';
 import { timeCheckpoint } from './time-checkpoint.js';
 
@@ -78,7 +77,7 @@ test('sessions end: what they ask for is answered by nobody else', () => {
   bench.apply({ op: 'deleteRange', key: text('a'), end: null, prevKv: true, tag: other });
   const machine = reborn(bench);
   assert.is(machine.sessionCount, 0);
-  assert.equal([...rowsIn(machine.rows, withPrefix(table.sessionReplies))], []);
+  assert.is(countRows(machine, table.sessionReplies), 0);
   const meta = { index: machine.appliedIndex + 1, term: 2, timeMillis: 9000 };
   const tag = { session, sequence: 2, acknowledgedBelow: 1 };
   const put = {

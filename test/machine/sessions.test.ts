@@ -13,9 +13,8 @@ import {
   sessionsMax,
   storedRepliesMax,
 } from '../../src/machine/sessions/sessions.js';
-import { rowsIn } from '../../src/machine/store/rows.js';
-import { table, withPrefix } from '../../src/machine/store/tables.js';
-import { Bench, outcome } from './fixtures.js';
+import { table } from '../../src/machine/store/tables.js';
+import { Bench, countRows, outcome } from './fixtures.js';
 import { put, remove, txn } from './key-ops.js';
 
 const tag = (session: number, sequence: number, acknowledgedBelow = 1): SessionTag => {
@@ -299,7 +298,7 @@ test('large replies are bounded: for a session by waiting, for all by the least 
 
 test('a long reply is a row until it is acknowledged, and no checkpoint encodes it again', () => {
   const bench = new Bench();
-  const rows = () => [...rowsIn(bench.machine.rows, withPrefix(table.sessionReplies))].length;
+  const rows = () => countRows(bench.machine, table.sessionReplies);
   const value = 'v'.repeat(5000);
   const session = bench.register();
   const swap = (sequence: number, below: number) => {

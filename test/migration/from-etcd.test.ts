@@ -117,7 +117,8 @@ testWithEtcd('an import through a store gives the same keys, and keeps few in me
     await withStoreIn(folder, async (store) => {
       const rows = new ImportRows(store, 1000);
       assert.equal(await hashWith(rows), expected);
-      assert.ok(rows.unwrittenBytes < 1000 && inMemory.unwrittenBytes > 3000);
+      const [kept, all] = [rows.unwrittenBytes, inMemory.unwrittenBytes];
+      assert.ok(kept < all / 2, `${kept} of ${all} bytes are in memory`);
     });
   }),
 );

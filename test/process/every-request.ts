@@ -4,6 +4,7 @@
  * complete. Most are rejected, but each must be answered.
  */
 
+import * as http from 'node:http';
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
 import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../src/base/limits.js';
@@ -13,7 +14,7 @@ import { quorateApi } from '../../src/front/quorate/quorate-api.js';
 import type { Method } from '../../src/grpc/methods.js';
 import { nodeClock as clock } from '../../src/transport/api/node-clock.js';
 import { WireError } from '../../src/wire/bytes/wire-error.js';
-import { callGrpc, callHttp, callNative, nativeStream } from '../access/callers.js';
+import { callGrpc, callNative, nativeStream } from '../access/callers.js';
 import * as operations from '../access/operations.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
@@ -57,8 +58,23 @@ function variantsOf(request: object): readonly Variant<object>[] {
 }
 
 function answered(name: string, call: Promise<unknown>): Promise<unknown> {
-  return within(120_000, `an answer to ${name}`, call).catch((error: Error) => {
-    throw new Error(`${name}: ${error.message} (${error.cause})`, { cause: error });
+  return within(120_000, `an answer to ${name}`, call).catch((cause: Error) => {
+    throw new Error(`${name}: ${cause.message}`, { cause });
+  });
+}
+
+/** Sends JSON, or a GET without a body. It uses a new connection: on a busy machine, `fetch` reuses
+ * one that the server is closing as idle. */
+export function sendHttp(address: string, path: string, body?: object) {
+  const inBase64 = function (this: Record<string, unknown>, name: string, part: unknown) {
+    const given = this[name];
+    return given instanceof Uint8Array ? Buffer.from(given).toString('base64') : part;
+  };
+  const headers = { 'content-type': 'application/json' };
+  const options = { agent: false, ...(body && { method: 'POST', headers }) };
+  return new Promise<http.IncomingMessage>((resolve, reject) => {
+    const request = http.request(`http://${address}${path}`, options, resolve);
+    request.on('error', reject).end(body && JSON.stringify(body, inBase64));
   });
 }
 
@@ -116,7 +132,7 @@ export async function sendEveryGrpcRequest(address: string, others: readonly str
       return client.open(rest, types, { name, isUnary: true }).send(request);
     }
     await answered(path, callGrpc(client, [path, method], request));
-    if (json) await answered(json, callHttp(`http://${address}${json}`, undefined, request));
+    if (json) await answered(json, sendHttp(address, json, request).then((it) => it.destroy()));
   };
   for (const [{ services, jsonPaths }, rows] of apis) {
     for (const [service, methods] of Object.entries(services)) {
