@@ -11,7 +11,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { KeyScan } from '../../src/machine/keys/key-scan.js';
 import { KeyModel, modelResult } from './key-model.js';
-import { put } from './key-ops.js';
+import { put, txn } from './key-ops.js';
 import { checkPast, Store } from './key-store.js';
 import { KeyWorld } from './key-world.js';
 
@@ -67,6 +67,13 @@ function checkLeases(store: Store, model: KeyModel, seed: string): void {
     assert.equal(names, expected, `${seed}: keys of lease ${lease}`);
   }
 }
+
+test('a restart keeps the order of the changes within a revision', () => {
+  const store = new Store();
+  store.perform(txn([], [put('b', '1'), put('a', '2')]));
+  const { keys } = store.restored();
+  assert.equal([keys.get('b')?.subRevision, keys.get('a')?.subRevision], [0, 1]);
+});
 
 test('a question that is answered in steps sees one moment, whatever is written meanwhile', () => {
   let compacted = 0;

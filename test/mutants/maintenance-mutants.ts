@@ -15,7 +15,7 @@ export const maintenanceMutants: readonly Mutant[] = [
     file: 'src/machine/keys/key-version.ts',
     from: 'writer.varint(version.subRevision);',
     to: 'writer.varint(0);',
-    killer: reference,
+    killer: { file: 'machine/key-values.test.ts', test: 'order of the changes within a revision' },
     why: 'hashes differ from those of etcd, and snapshots for etcd lose keys',
   },
   {

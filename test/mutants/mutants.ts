@@ -8,6 +8,7 @@ import { argumentMutants } from './argument-mutants.js';
 import { authMutants } from './auth-mutants.js';
 import { backupMutants } from './backup-mutants.js';
 import { bootstrapMutants } from './bootstrap-mutants.js';
+import { checkpointMutants } from './checkpoint-mutants.js';
 import { cleanerMutants } from './cleaner-mutants.js';
 import { cliMutants } from './cli-mutants.js';
 import { clockMutants } from './clock-mutants.js';
@@ -36,6 +37,7 @@ import { queueMutants } from './queue-mutants.js';
 import { readerMutants } from './reader-mutants.js';
 import { replicaMutants } from './replica-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
+import { rowMutants } from './row-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
 import { storageMutants } from './storage-mutants.js';
@@ -79,6 +81,8 @@ export const mutants: readonly Mutant[] = [
   ...clusterMutants,
   ...spaceMutants,
   ...storeMutants,
+  ...checkpointMutants,
+  ...rowMutants,
   ...cliMutants,
   ...argumentMutants,
   ...processMutants,

@@ -44,6 +44,8 @@ class Bench {
   readonly machine = new Machine(base, MachineParts.of(base, this.rows));
   readonly run = new ServerRun(Number.POSITIVE_INFINITY, undefined, this.machine);
   readonly shortages: (string | null)[] = [];
+  /** The checkpoints behind which the log may be compacted. */
+  readonly reported: number[] = [];
   persisted = Number.POSITIVE_INFINITY;
   readonly checkpointer = new Checkpointer(
     { ...checkpointDefaults, entries: 10, unwrittenBytesMax: 100_000 },
@@ -56,7 +58,7 @@ class Bench {
       clock: this.run.clock,
       log: this.run.fixture.log,
       isBetweenEntries: () => true,
-      written: () => {},
+      written: ({ index }) => this.reported.push(index - base.index),
       fatal: assert.unreachable,
     },
   );
@@ -94,6 +96,17 @@ test('the store is never ahead of the durable log', () => {
   assert.is(bench.apply(10), 0);
   bench.persisted += 1;
   assert.is(bench.apply(3), 10);
+});
+
+test('the log may be compacted only behind a checkpoint that is on disk', () => {
+  const bench = new Bench();
+  bench.engine.error = { code: 'ENOSPC', message: 'no space' };
+  bench.apply(10);
+  assert.equal(bench.reported, []);
+  bench.engine.error = null;
+  bench.run.clock.pass(2000);
+  bench.apply(0);
+  assert.equal(bench.reported, [10]);
 });
 
 test('an idle server writes one checkpoint, and a server that stops a last one', () => {
@@ -149,6 +162,17 @@ test('damage is reported once, whoever reads, and nothing is written afterwards'
   assert.throws(() => bench.store.get('k'));
   assert.is(bench.apply(0), 0);
   assert.equal(reasons, ['a wrong checksum']);
+});
+
+test('damage that a batch meets is reported, and the batch is not repeated', () => {
+  const bench = new Bench();
+  const reasons: string[] = [];
+  bench.store.onDamage = (reason) => reasons.push(reason);
+  bench.engine.error = { code: 'DAMAGED', message: 'a broken link' };
+  bench.apply(10);
+  bench.run.clock.pass(2000);
+  bench.apply(10);
+  assert.equal([reasons, bench.engine.writes, bench.shortages], [['a broken link'], 1, []]);
 });
 
 test('a snapshot is loaded into a store in batches', () => {

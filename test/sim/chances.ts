@@ -39,6 +39,7 @@ export interface Chances {
   readonly queues: Rng;
   readonly etcd: Rng;
   readonly zookeeper: Rng;
+  readonly stores: Rng;
 }
 
 /** The streams for the run of a world. */
@@ -68,6 +69,7 @@ export function chancesOf(seed: number): Chances {
     queues: stream(seed, 41),
     etcd: stream(seed, 43),
     zookeeper: stream(seed, 45),
+    stores: stream(seed, 47),
   };
 }
 
@@ -95,5 +97,6 @@ export function drawsOf(seed: number): SwarmDraws {
     queues: stream(seed, 40),
     etcd: stream(seed, 42),
     zookeeper: stream(seed, 44),
+    stores: stream(seed, 46),
   };
 }

@@ -22,7 +22,7 @@ import { LeaseChecker, type LeaseCheckerDeps } from './lease-checker.js';
 import { LogChecker } from './log-checker.js';
 import { MachineChecker } from './machine-checker.js';
 import { MachineModel } from './machine-model.js';
-import type { Marks } from './marks.js';
+import type { Mark, Marks } from './marks.js';
 import { Moments } from './moments.js';
 import { Outages } from './outages.js';
 import { QueueChecker } from './queue-checker.js';
@@ -53,6 +53,8 @@ export class Checkers implements Watcher {
   readonly configurations: ConfigurationChecker;
   /** The first violation. */
   violation: Error | null = null;
+  /** Whether a check runs now. */
+  isChecking = false;
   /** Called for every sight. It must not act immediately, only in its own event. */
   onSight: ((sight: Sight) => void) | null = null;
   /** Called when the state of a member is frozen. It must not act immediately either. */
@@ -120,11 +122,14 @@ export class Checkers implements Watcher {
   /** Runs a check and keeps the violation that it throws. */
   check(work: () => void): void {
     if (this.violation !== null) return;
+    const wasChecking = this.isChecking;
+    this.isChecking = true;
     try {
       work();
     } catch (error) {
       this.violation = error instanceof Error ? error : new Violation(String(error));
     }
+    this.isChecking = wasChecking;
   }
 
   /** Called when a member has opened its log. */
@@ -137,6 +142,10 @@ export class Checkers implements Watcher {
     const known = shadow;
     this.check(() => this.#recovery.opened(known, recovered));
     return known;
+  }
+
+  reached(mark: Mark): void {
+    this.#marks.hit(mark);
   }
 
   started(driver: Driver): void {

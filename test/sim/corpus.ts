@@ -8,6 +8,7 @@
 import { readFileSync } from 'node:fs';
 import {
   bootstrapClass,
+  bulkClass,
   clocksClass,
   compactionClass,
   departureClasses,
@@ -24,6 +25,7 @@ import {
   restoreClass,
   scrubClass,
   statesClass,
+  storeRotClass,
   streamsClass,
   unknownPeersClass,
   upgradesClass,
@@ -61,6 +63,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'etcd', classes: [etcdClass] },
   { word: 'users', classes: [usersClass] },
   { word: 'zookeeper', classes: [zooKeeperClass] },
+  { word: 'stores', classes: [storeRotClass, bulkClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

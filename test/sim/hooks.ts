@@ -5,13 +5,18 @@
  */
 
 import type { ApplyMeta, Command, Reply } from '../../src/machine/commands/commands.js';
+import { KeyHistory } from '../../src/machine/keys/key-history.js';
+import { KeyIndex } from '../../src/machine/keys/key-index.js';
+import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import type { FrozenState } from '../../src/machine/snapshot/state-rows.js';
 import { RaftCore } from '../../src/raft/core.js';
 import type { Effect } from '../../src/raft/effects.js';
 import type { Input } from '../../src/raft/inputs.js';
+import { Checkpointer } from '../../src/replica/checkpoints/checkpointer.js';
 import { Driver } from '../../src/replica/consensus/driver.js';
+import type { Mark } from './marks.js';
 
 /** Receives the events. */
 export interface Watcher {
@@ -25,6 +30,8 @@ export interface Watcher {
   restored(machine: Machine): void;
   /** A machine applied an entry. */
   applied(machine: Machine, meta: ApplyMeta, command: Command | null, reply: Reply | null): void;
+  /** A server took a rare path that it does not report. */
+  reached(mark: Mark): void;
 }
 
 let watcher: Watcher | null = null;
@@ -33,8 +40,37 @@ let isInstalled = false;
 /** Sets the watcher; null: none. */
 export function watch(who: Watcher | null): void {
   watcher = who;
-  if (!isInstalled) install();
+  if (!isInstalled) {
+    install();
+    installMarks();
+  }
   isInstalled = true;
+}
+
+function installMarks(): void {
+  const { push } = KeyHistory.prototype;
+  KeyHistory.prototype.push = function (this: KeyHistory, entry): void {
+    if ('span' in entry)
+      watcher?.reached(entry.lease === 0 ? 'large deletion' : 'large lease ended');
+    push.call(this, entry);
+  };
+  const { removeTombstone } = KeyIndex.prototype;
+  KeyIndex.prototype.removeTombstone = function (this: KeyIndex, section): void {
+    watcher?.reached('tombstone swept');
+    removeTombstone.call(this, section);
+  };
+  const { sweep } = KeyValues.prototype;
+  KeyValues.prototype.sweep = function (this: KeyValues): boolean {
+    const hasMore = sweep.call(this);
+    if (this.sweptRevision < this.compactedRevision)
+      watcher?.reached('sweeper waited for a reader');
+    return hasMore;
+  };
+  const { poll } = Checkpointer.prototype;
+  Checkpointer.prototype.poll = function (this: Checkpointer): void {
+    if (!this.hasRoom) watcher?.reached('applier waited for the store');
+    poll.call(this);
+  };
 }
 
 function install(): void {

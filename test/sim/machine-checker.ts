@@ -150,6 +150,7 @@ export class MachineChecker {
     if (reply === null || this.#model.repeats.has(index)) return;
     if (reply.kind !== 'refused') {
       if (reply.index !== index) this.#marks.hit('session command repeated');
+      else if (reply.kind === 'streamDeleted') this.#marks.hit('stream deleted');
     } else if (reply.error.code === 'CONFLICT') this.#marks.hit('condition of a write failed');
     else if (reply.error.code === 'OUT_OF_ORDER') this.#marks.hit('command out of order');
     else if (reply.error.code === 'FENCED') this.#marks.hit('fenced writer refused');

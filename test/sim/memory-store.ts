@@ -19,7 +19,11 @@ type Tree = InstanceType<typeof sortedBTree.default<string, Uint8Array>>;
 export class MemoryStore implements Store {
   /** Number of views that are not released. */
   openViews = 0;
-  readonly #rows: Tree = new sortedBTree.default();
+  readonly #rows: Tree;
+
+  constructor(rows: Tree = new sortedBTree.default()) {
+    this.#rows = rows;
+  }
 
   /** Number of rows. */
   get size(): number {
@@ -32,6 +36,11 @@ export class MemoryStore implements Store {
 
   scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
     scan(this.#rows, span, direction, take);
+  }
+
+  /** Another store with the same rows. The call is cheap. */
+  clone(): MemoryStore {
+    return new MemoryStore(this.#rows.clone());
   }
 
   view(): StoreView {

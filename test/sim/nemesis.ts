@@ -8,6 +8,7 @@ import type { Rng } from '../../src/base/rng.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { unplacedFoundingMembers } from './bootstrap-faults.js';
 import { breakNetwork, type NetworkFault } from './network-faults.js';
+import type { Shadow } from './shadow.js';
 import type { SimHost } from './sim-host.js';
 import { dayMillis } from './sim-process.js';
 import { type BlindClass, isBlind } from './swarm.js';
@@ -199,21 +200,31 @@ export class Nemesis {
   }
 
   #rot(host: SimHost): void {
-    const id = host.shadow?.id;
-    if (id === undefined || !this.mayLose(id)) return;
-    // A pending removal may make the cluster smaller than it is now.
-    if (this.#world.scheduler.nowMillis < this.#removedUntilMillis) return;
+    if (!this.#toleratesRot(host)) return;
     const { media } = host;
     const names = media.list('/data/log');
     const name = names[this.#rng.below(Math.max(1, names.length))];
     const content = name === undefined ? undefined : media.get(`/data/log/${name}`);
     if (content === undefined || content.provenEnd === 0) return;
-    this.lost.add(id);
-    host.diskFaults.add('rots');
+    this.mayRot(host);
     this.#world.hasRotted = true;
     const position = this.#rng.below(content.provenEnd);
     this.#world.trace.event(`${host.name}: a bit of ${name} turns at ${position}`);
     content.flip(position, this.#rng.below(8));
+  }
+
+  /** Whether this host's disk may be damaged now. If so, it counts as lost from now on. */
+  mayRot(host: SimHost): boolean {
+    if (!this.#toleratesRot(host)) return false;
+    this.lost.add((host.shadow as Shadow).id);
+    host.diskFaults.add('rots');
+    return true;
+  }
+
+  #toleratesRot({ shadow }: SimHost): boolean {
+    // A pending removal may make the cluster smaller than it is now.
+    const isShrinking = this.#world.scheduler.nowMillis < this.#removedUntilMillis;
+    return shadow !== null && this.mayLose(shadow.id) && !isShrinking;
   }
 
   #wipe(host: SimHost): void {

@@ -12,6 +12,7 @@ import type { QueueWork } from './queue-work.js';
 import { checkRecords } from './record-checker.js';
 import type { Shadow } from './shadow.js';
 import type { SimHost } from './sim-host.js';
+import { StoreFile } from './sim-store.js';
 import { upgradesClass } from './swarm.js';
 import { newerVersion } from './upgrades.js';
 import { demand } from './violation.js';
@@ -280,11 +281,12 @@ export class QuietPhase {
     if (owed !== null) return owed;
     const leases = checkers.model.leases.leases.size;
     if (leases > 0) return `${leases} leases live yet`;
-    for (const { name, isUp, isRemoved, server } of hosts) {
+    for (const { name, isUp, isRemoved, server, media } of hosts) {
       if (isRemoved) continue;
       if (!isUp) return `${name} is down`;
       const shadow = server?.shadow ?? null;
       if (shadow === null) return `${name} is in no cluster: ${this.#waitingOf(name)}`;
+      if (StoreFile.on(media)?.damagedKeys) return `${name} lives on with a damaged store`;
       const at = shadow.machineIndex;
       if (at !== commitMax) return `${name} has applied ${at} of ${commitMax}`;
       if (shadow.configuration.votersOutgoing.length > 0) return `${name} is in a joint phase`;

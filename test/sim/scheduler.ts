@@ -41,6 +41,8 @@ export interface EventOwner {
   readonly pausedUntilMillis: number;
   /** Runs the work deferred to the end of the turn. */
   takeTurn(): void;
+  /** Runs one of its events. @default every exception ends the world */
+  run?(work: () => void): void;
 }
 
 class SimEvent implements Timer {
@@ -117,7 +119,8 @@ export class Scheduler {
     event.work = null;
     this.steps += 1;
     this.current = owner;
-    work();
+    if (owner?.run === undefined) work();
+    else owner.run(work);
     drainMicroTasks();
     this.current = null;
   }

@@ -4,18 +4,21 @@
  */
 
 import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
-import type { Membership } from '../../src/raft/types.js';
+import type { Index, Membership } from '../../src/raft/types.js';
 import type { ScrubFinding } from '../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import type { ControlMessage } from '../../src/wire/peer/peer-messages.js';
 import type { ServerRun } from './bootstrap-checker.js';
 import type { Shadow } from './shadow.js';
+import type { StoreWatcher } from './sim-store.js';
 
 /** Receives the events of a server. */
-export interface ServerEvents {
+export interface ServerEvents extends StoreWatcher {
   /** The log is open. Returns the shadow of this member. */
   opened(place: Membership, opened: OpenedWal): Shadow;
   persisted(shadow: Shadow): void;
+  /** The log will drop its entries up to this one. */
+  compacts(index: Index): void;
   /** A snapshot may replace the beginning of its log. */
   installs(shadow: Shadow): void;
   /** The log has free space again, or has run out of it. */

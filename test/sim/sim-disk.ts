@@ -169,13 +169,13 @@ export class SimDisk implements Disk {
     return this.#rng.below(bound);
   }
 
-  /** Runs a read after its time. */
-  readLater(run: () => void): void {
-    this.#read(run);
+  /** Runs a read after its time. @param millis that time. @default that of a short read */
+  readLater(run: () => void, millis?: number): void {
+    this.#read(run, millis);
   }
 
-  #read(run: () => void): void {
-    if (this.#process.isUp) this.#process.after(0.02, run);
+  #read(run: () => void, millis = 0.02): void {
+    if (this.#process.isUp) this.#process.after(millis, run);
   }
 
   #syncMillis(): number {

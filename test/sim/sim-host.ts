@@ -10,12 +10,15 @@ import type { ScrubFinding } from '../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import type { ServerRun } from './bootstrap-checker.js';
 import { witnessOf } from './lost-disks.js';
+import type { Mark } from './marks.js';
 import { Media } from './media.js';
+import type { ServerEvents } from './server-events.js';
 import type { Shadow } from './shadow.js';
 import { type DiskHabits, SimDisk } from './sim-disk.js';
 import type { SimProcess } from './sim-process.js';
 import { SimServer } from './sim-server.js';
 import { snapshotFolder } from './sim-snapshots.js';
+import { StoreFile, type StoreWatcher } from './sim-store.js';
 import { upgradesClass } from './swarm.js';
 import { newerVersion, olderVersion } from './upgrades.js';
 import { demand, Violation } from './violation.js';
@@ -242,9 +245,10 @@ export class SimHost {
     this.process = null;
   }
 
-  #events(process: SimProcess): ConstructorParameters<typeof SimServer>[1]['events'] {
+  #events(process: SimProcess): ServerEvents {
     const { checkers, bootstrap, trace, marks } = this.#world;
     return {
+      ...this.#storeEvents(process),
       opened: (place: Membership, { recovered }: OpenedWal) => {
         trace.event(`${this.name} has log ${recovered.base.index}…${recovered.lastIndex}`);
         // The disk failed during the installation. The snapshot may be on disk nevertheless.
@@ -314,6 +318,29 @@ export class SimHost {
     };
   }
 
+  /** The store is never ahead of the durable log, and the log begins within the store. */
+  #storeEvents(process: SimProcess): StoreWatcher & Pick<ServerEvents, 'compacts'> {
+    const { checkers, marks, scheduler } = this.#world;
+    return {
+      reached: (mark) => marks.hit(mark),
+      isChecking: () => checkers.isChecking || scheduler.current !== process,
+      checkpointed: (index) => {
+        if (!process.isUp) marks.hit('batch of the store survived the crash it was in');
+        const { lastIndex } = (this.shadow as Shadow).disk;
+        checkers.check(() => {
+          demand(index <= lastIndex, () => `${this.name} stores ${index}, ahead of its log`);
+        });
+      },
+      compacts: (index) => {
+        const stored = StoreFile.on(this.media)?.checkpointIndex ?? 0;
+        const indexMax = Math.max(stored, (this.shadow as Shadow).logBase);
+        checkers.check(() => {
+          demand(index <= indexMax, () => `${this.name} compacts to ${index}, ahead of its store`);
+        });
+      },
+    };
+  }
+
   /** Reported damage is a violation unless bit rot or a disk fault was injected there. */
   #damageFound({ kind, file, offset, reason }: ScrubFinding): void {
     const { marks, checkers } = this.#world;
@@ -350,7 +377,7 @@ export class SimHost {
       });
     } else if (fault === 'rots' || fault === 'flips') {
       this.isDamaged = true;
-      marks.hit(fault === 'rots' ? 'damage detected at opening' : 'harmed state found');
+      marks.hit(fault === 'rots' ? markOfDamage(reason) : 'harmed state found');
     } else marks.hit(fault === 'full' ? 'disk full' : 'disk failed');
   }
 }
@@ -358,6 +385,14 @@ export class SimHost {
 /** The address of a host's server. */
 export function addressOf(number: number): string {
   return `10.0.0.${number}:5555`;
+}
+
+/** Where a server has found the damage for which it ended. */
+function markOfDamage(reason: string): Mark {
+  if (!reason.includes('the store is damaged')) return 'damage detected at opening';
+  return reason.includes('the log begins at')
+    ? 'store damage found at opening'
+    : 'member stopped for its damaged store';
 }
 
 /** The disk fault that explains the end of a server; null: none. */

@@ -5,6 +5,8 @@
  */
 
 import type { Clock, Timer } from '../../src/base/clock.js';
+import { StoreDamageError } from '../../src/base/store.js';
+import { StoreClosedError } from '../../src/replica/checkpoints/guarded-store.js';
 import type { EventOwner, Scheduler } from './scheduler.js';
 
 /** The wall clock at the start of every world, milliseconds since 1970. */
@@ -24,6 +26,8 @@ export class SimProcess implements Clock, EventOwner {
   readonly bornMillis: number;
   isUp = true;
   pausedUntilMillis = 0;
+  /** Its server has found its own state wrong or damaged. */
+  isDistrusted = false;
   readonly #scheduler: Scheduler;
   /** Speed of its clock. 1 is true time. */
   rate = 1;
@@ -67,7 +71,18 @@ export class SimProcess implements Clock, EventOwner {
   takeTurn(): void {
     const turn = this.#turn;
     this.#turn = [];
-    for (const then of turn) if (this.isUp) then();
+    for (const then of turn) if (this.isUp) this.run(then);
+  }
+
+  /** As in src/server/process/logger.ts, an unreadable store does not end the process. */
+  run(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      const isOfStore = error instanceof StoreDamageError || error instanceof StoreClosedError;
+      if (!isOfStore || !this.isDistrusted) throw error;
+      if (process.env['ESC']) console.log('ESCAPED', error.stack);
+    }
   }
 
   /** Makes the clock run at `rate` times true time from now on. */

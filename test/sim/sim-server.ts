@@ -152,6 +152,23 @@ export class SimServer {
     replica.handOver(next);
   }
 
+  /** As in server.ts: it ends in order, after its directory is marked. The repair needs that. */
+  #distrusted(replica: Replica, reason: string): void {
+    const { disk, process } = this.#deps;
+    process.isDistrusted = true;
+    queueMicrotask(() => {
+      for (const front of this.#fronts) front.leave();
+    });
+    if (this.#stopping) return;
+    this.#stopping = true;
+    disk.syncDirectory(folder, () => {
+      replica.stop().then(
+        () => this.#fail(reason),
+        (error: unknown) => this.#fail(`it cannot stop for its repair: ${(error as Error).name}`),
+      );
+    });
+  }
+
   #loaded(identity: Identity): void {
     this.#identity = identity;
     const { events } = this.#deps;
@@ -230,7 +247,7 @@ export class SimServer {
           this.stop();
         },
         ranTwice: (reason) => this.#fail(reason),
-        distrusted: (reason) => this.#fail(reason),
+        distrusted: (reason) => this.#distrusted(replica, reason),
         fatal: (reason) => this.#fail(reason),
       },
     );
@@ -347,10 +364,11 @@ export class SimServer {
   }
 
   #readOver(opened: OpenedLog): OpenedLog {
-    const { process: clock, disk, events } = this.#deps;
+    const { process: clock, disk, log, events } = this.#deps;
     const { scrubBytesPerSecond } = this.#plan.swarm;
     const damaged = (finding: ScrubFinding): void => events.damaged(finding);
-    return { ...opened, scrub: scrubOf({ disk, clock }, scrubBytesPerSecond, damaged) };
+    const scrub = scrubOf({ disk, clock, log }, opened, scrubBytesPerSecond, damaged);
+    return { ...opened, scrub };
   }
 
   #saveMembership(place: Membership, done: Done): void {
@@ -410,6 +428,7 @@ export class SimServer {
     this.store = opened.store;
     const store = watchedLog(opened.store, {
       persisted: () => events.persisted(shadow),
+      compacts: (index) => events.compacts(index),
       spaceChanged: (hasSpace) => events.spaceChanged(hasSpace),
     });
     return { store, recovered: opened.recovered };

@@ -9,6 +9,7 @@ import type { Clock } from '../../src/base/clock.js';
 import type { Log } from '../../src/base/log.js';
 import { openState } from '../../src/replica/checkpoints/open-state.js';
 import type { OpenedLog } from '../../src/replica/data-folder.js';
+import { storeScrub } from '../../src/server/folder/store-scrub.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { Scrub, ScrubFinding } from '../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
@@ -16,7 +17,7 @@ import { Scrubber } from '../../src/storage/offline/scrubber.js';
 import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
 import type { RunningHash } from '../../src/storage/snapshots/snapshot-format.js';
 import type { SimDisk } from './sim-disk.js';
-import { simStoreDirectory } from './sim-store.js';
+import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.js';
 
 /** The folder of the snapshots. */
 export const snapshotFolder = '/data/snapshots';
@@ -37,14 +38,14 @@ export interface SnapshotPlace {
 
 /** Adds its state to a log. */
 export function withState(
-  place: SnapshotPlace,
+  place: SnapshotPlace & { readonly events: StoreWatcher },
   of: { readonly clusterId: string; readonly newestVersion: number },
   opened: OpenedWal,
   done: (error: DiskError | null, opened: OpenedLog | null) => void,
 ): void {
   const { recovered } = opened;
   const snapshots = filesOf(place);
-  const directory = simStoreDirectory(place.disk);
+  const directory = simStoreDirectory(place.disk, place.events);
   openState({ ...of, recovered, snapshots, directory, log: place.log }, (error, state) => {
     done(error, state === null ? null : { ...opened, snapshots, state });
   });
@@ -53,12 +54,14 @@ export function withState(
 /** Creates the scrubber, as in data-folder.ts. A day is a few seconds here.
  * @param damaged called before the server is notified of damage. */
 export function scrubOf(
-  deps: { readonly disk: SimDisk; readonly clock: Clock },
+  deps: { readonly disk: SimDisk; readonly clock: Clock; readonly log: Log },
+  { state }: OpenedLog,
   bytesPerSecond: number,
   damaged: (finding: ScrubFinding) => void,
 ): Scrub {
   const pace = { bytesPerSecond, restMillis: 500, roundMillis: 3000 };
-  const scrubber = new Scrubber('/data', pace, { ...deps, checksum, newHash });
+  const store = storeScrub(state.store.engine as SimStore, state.store, deps.log);
+  const scrubber = new Scrubber('/data', pace, { ...deps, checksum, newHash, store });
   return {
     get status() {
       return scrubber.status;

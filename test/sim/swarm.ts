@@ -10,10 +10,11 @@
  * stay down for long or lose their disks, clients that can reach another cluster, a restore at the
  * end. Servers that send their run in handshakes, and overlapping network faults, are always on
  * unless turned off. A quarter of the worlds each have a job queue, clients of etcd, and clients of
- * ZooKeeper.
+ * ZooKeeper. A third have damaged stores, and half have work on many keys.
  */
 
 import type { Rng } from '../../src/base/rng.js';
+import type { KeySizes } from '../../src/machine/keys/key-values.js';
 import { defaultPolicy, type MembershipPolicy } from '../../src/membership/planner/policy.js';
 import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.js';
 import type { NetworkHabits } from './network.js';
@@ -124,6 +125,12 @@ export const usersClass = 'users';
 /** Not a fault: servers serve ZooKeeper's protocol, and clients use it (zookeeper-work.ts). */
 export const zooKeeperClass = 'zookeeper';
 
+/** Stores are damaged (store-faults.ts). */
+export const storeRotClass = 'storerot';
+
+/** Not a fault: clients work on many keys, in a store with tiny structures (bulk-work.ts). */
+export const bulkClass = 'bulk';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -150,6 +157,8 @@ export const faultClasses = [
   etcdClass,
   usersClass,
   zooKeeperClass,
+  storeRotClass,
+  bulkClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -181,6 +190,8 @@ export interface Swarm {
   readonly snapshotEntries: number;
   /** The other reasons for one, and the limit of unwritten rows. */
   readonly checkpoints: { readonly idleMillis: number; readonly unwrittenBytesMax: number };
+  /** The sizes of the structures for keys. @default those of real servers */
+  readonly keySizes?: KeySizes;
   readonly transferBytesPerSecond: number;
   /** Scrubbing rate, bytes per second; 0: no scrubbing. */
   readonly scrubBytesPerSecond: number;
@@ -203,6 +214,8 @@ export interface WorkloadKnobs {
   readonly hasLeases: boolean;
   readonly hasLocks: boolean;
   readonly hasWatches: boolean;
+  /** @default false */
+  readonly hasBulkWork?: boolean;
   readonly timeoutMillis: number;
   readonly attemptTimeoutMillis: number;
   readonly inflightCommandsMax: number;
@@ -243,6 +256,7 @@ export interface SwarmDraws {
   readonly queues: Rng;
   readonly etcd: Rng;
   readonly zookeeper: Rng;
+  readonly stores: Rng;
 }
 
 /** Draws the blind kinds, and in two of three worlds directed ones. */
@@ -299,6 +313,9 @@ export function drawSwarm(
   isOn(jobsClass, draws.queues, 4);
   if (isOn(etcdClass, draws.etcd, 4)) isOn(usersClass, draws.etcd, 2);
   isOn(zooKeeperClass, draws.zookeeper, 4);
+  const hasStoreRot = isOn(storeRotClass, draws.stores, 3);
+  const hasBulkWork = isOn(bulkClass, draws.stores, 2);
+  const scrubRate = areReadOver ? pick(scrubs, [20_000, 200_000]) : 0;
   const servers = isTogether ? bootstrapped.servers : (given.servers ?? drawn);
   // With compaction, a changed state that is not detected yet could spread in a snapshot.
   const isCompacted = !areCompared && !given.without.has(compactionClass);
@@ -320,13 +337,15 @@ export function drawSwarm(
       idleMillis: pick(snapshots, [50, 500, 10_000]),
       unwrittenBytesMax: pick(snapshots, [4096, 65_536, 33_554_432]),
     },
+    ...(hasBulkWork && { keySizes: drawKeySizes(draws.stores) }),
     laggardBytesMax,
     transferBytesPerSecond: pick(compaction, [100_000, 400_000, 1e8]),
-    scrubBytesPerSecond: areReadOver ? pick(scrubs, [20_000, 200_000]) : 0,
+    // A scrub must find all damage of stores before the world ends.
+    scrubBytesPerSecond: hasStoreRot ? 200_000 : scrubRate,
     network: drawNetwork(rng, faults),
     transport: drawTransport(rng, faults),
     disk: drawDisk(rng, faults),
-    workload: { ...drawWorkload(rng), ...work },
+    workload: { ...drawWorkload(rng), ...work, hasBulkWork },
   };
 }
 
@@ -349,6 +368,16 @@ function drawWork(
 function drawLaggards(rng: Rng, faults: Set<FaultClass>): number | null {
   faults.add(compactionClass);
   return pick(rng, [0, 8192, 100_000]);
+}
+
+/** A deletion of one key is never large: the model ends the lease of such a key at once. */
+function drawKeySizes(rng: Rng): KeySizes {
+  return {
+    sectionKeys: pick(rng, [4, 8, 512]),
+    blockBytes: pick(rng, [100, 1000]),
+    commandKeys: pick(rng, [1, 4]),
+    deletionKeys: pick(rng, [1, 2]),
+  };
 }
 
 function pick<T>(rng: Rng, list: readonly T[]): T {

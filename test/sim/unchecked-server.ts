@@ -156,6 +156,10 @@ export class UncheckedServer {
     return {
       opened: () => ({}) as Shadow,
       persisted: nothing,
+      compacts: nothing,
+      checkpointed: nothing,
+      reached: nothing,
+      isChecking: () => false,
       installs: nothing,
       spaceChanged: nothing,
       sending: nothing,

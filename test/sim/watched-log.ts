@@ -3,12 +3,15 @@
  * space runs out or returns.
  */
 
+import type { Index } from '../../src/raft/types.js';
 import type { LogStore } from '../../src/storage/log/log-store.js';
 
 /** Receives the events of a log. */
 export interface LogWatcher {
   /** The oldest pending batch is on disk. */
   persisted(): void;
+  /** The log will drop its entries up to this one. */
+  compacts(index: Index): void;
   spaceChanged(hasSpace: boolean): void;
 }
 
@@ -25,7 +28,10 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
     readRecords: (indexes, bytesMax, done) => store.readRecords(indexes, bytesMax, done),
     rangesUpTo: (baseIndex) => store.rangesUpTo(baseIndex),
     bytesAfter: (index) => store.bytesAfter(index),
-    compact: (base, holdsRecords, done) => store.compact(base, holdsRecords, done),
+    compact: (base, holdsRecords, done) => {
+      watcher.compacts(base.index);
+      store.compact(base, holdsRecords, done);
+    },
     archive: store.archive,
     watchSpace: (space) => {
       store.watchSpace((shortage) => {

@@ -12,6 +12,7 @@ import { settleOptions } from '../../src/client/options.js';
 import type { CallOptions, Data } from '../../src/client/types/calls.js';
 import type { Index } from '../../src/raft/types.js';
 import { questionOf } from '../client/transaction-words.js';
+import { BulkWork } from './bulk-work.js';
 import type { ClientChecker, Since } from './client-judge.js';
 import { type Asked, gotReply, type History } from './history.js';
 import type { KeyReply } from './key-history.js';
@@ -79,6 +80,7 @@ export class SimClient {
   readonly #calls: OpenCalls;
   readonly #streamWork: StreamWork;
   readonly #keyWork: KeyWork;
+  readonly #bulkWork: BulkWork | null;
   readonly #leaseWork: LeaseWork;
   readonly #watchWork: WatchWork;
   #number = 0;
@@ -119,7 +121,9 @@ export class SimClient {
     const { now, commitMax, keyRng } = deps;
     this.#leaseWork = new LeaseWork(knobs, deps.leaseRng, parts);
     const leases = () => this.#leaseWork.held;
-    this.#keyWork = new KeyWork(keyRng, { ...parts, now, commitMax, leases });
+    const keyParts = { ...parts, now, commitMax, leases };
+    this.#keyWork = new KeyWork(keyRng, keyParts);
+    this.#bulkWork = knobs.hasBulkWork === true ? new BulkWork(keyRng, keyParts, core) : null;
     const store = () => validate.store;
     const watching = { ...parts, process: deps.process, store };
     this.#watchWork = new WatchWork(knobs.hasWatches, deps.watchRng, watching);
@@ -232,6 +236,7 @@ export class SimClient {
         if (this.open < openMax) this.#ask();
         if (this.open < openMax) this.#streamWork.ask();
         if (this.open < openMax) this.#keyWork.ask();
+        if (this.open < openMax) this.#bulkWork?.ask();
         if (this.open < openMax) this.#leaseWork.ask();
         this.#watchWork.ask();
       }

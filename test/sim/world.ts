@@ -6,6 +6,7 @@
 
 import type { Log } from '../../src/base/log.js';
 import { Rng } from '../../src/base/rng.js';
+import { usualSizes } from '../../src/machine/keys/key-values.js';
 import { type MachineVersions, machineVersions } from '../../src/machine/versions.js';
 import { BootstrapChecker } from './bootstrap-checker.js';
 import { BootstrapStrikes } from './bootstrap-faults.js';
@@ -32,6 +33,7 @@ import { addressOf, SimHost } from './sim-host.js';
 import { dayMillis, SimProcess } from './sim-process.js';
 import { SnapshotStrikes } from './snapshot-strikes.js';
 import { StateFlips } from './state-flips.js';
+import { StoreFaults } from './store-faults.js';
 import { UnknownPeers } from './strangers.js';
 import { clocksClass, drawSwarm, type FaultClass, type Swarm, upgradesClass } from './swarm.js';
 import { Trace } from './trace.js';
@@ -43,6 +45,8 @@ import { ZooKeeperWork } from './zookeeper-work.js';
 
 /** Client hosts are numbered from here on, after those of the largest cluster. */
 const clientHostFirst = 58;
+
+const realKeySizes = { ...usualSizes };
 
 /** Log lines of a server that count as rare events. */
 const markOfEvent: ReadonlyMap<string, Mark> = new Map([
@@ -120,6 +124,7 @@ export class World {
     const { seed, servers, without } = options;
     this.chances = chancesOf(seed);
     this.swarm = swarm ?? drawSwarm(drawsOf(seed), { servers, without });
+    Object.assign(usualSizes, this.swarm.keySizes ?? realKeySizes);
     const { scheduler, marks } = this;
     this.trace = new Trace(scheduler, options.traceLines);
     const { trace } = this;
@@ -155,6 +160,7 @@ export class World {
         new SnapshotStrikes(this),
         new Upgrades(this),
         new StateFlips(this, nemesis),
+        new StoreFaults(this, nemesis),
         new LinkFaults(this),
         new Departures(this, nemesis),
         new UnknownPeers(this),

@@ -125,6 +125,14 @@ test('only the start after three crashes verifies the store', async () => {
   for (const store of crashed) await close(store);
 });
 
+test('crashes are forgotten after a scrub that finds nothing', async () => {
+  const directory = await damaged(() => {});
+  const start = () => openStore(directory, { onVerify: () => assert.unreachable('verified') });
+  const crashed = [await start(), await start(), await start()];
+  assert.is(await crashed[2]?.scrub(), null);
+  for (const store of [await start(), ...crashed]) await close(store);
+});
+
 test('a crash of the verifier counts as damage', async () => {
   const directory = await damaged((file, now) => file.writeUInt32LE(10_000_000, now - 9));
   const store = await openStore(directory);

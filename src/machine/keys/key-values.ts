@@ -44,7 +44,8 @@ export interface KeySizes {
   readonly deletionKeys: number;
 }
 
-const usualSizes: KeySizes = {
+/** The sizes on servers. Only the simulator replaces them. */
+export const usualSizes: KeySizes = {
   sectionKeys: 512,
   blockBytes: 16 * 1024,
   commandKeys: 1024,

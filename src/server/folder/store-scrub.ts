@@ -8,7 +8,11 @@ import type { StoreScrub } from '../../storage/offline/scrubber.js';
 import type { LmdbStore } from '../../storage/store/lmdb-store.js';
 
 /** Scrubs `engine`, and reports its damage to the store around it. */
-export function storeScrub(engine: LmdbStore, store: GuardedStore, log: Log): StoreScrub {
+export function storeScrub(
+  engine: Pick<LmdbStore, 'scrub'>,
+  store: GuardedStore,
+  log: Log,
+): StoreScrub {
   return (bytesPerSecond, onProgress, done) => {
     const stopping = new AbortController();
     void engine.scrub({ bytesPerSecond, onProgress, signal: stopping.signal }).then((error) => {

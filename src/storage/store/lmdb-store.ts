@@ -188,6 +188,7 @@ export class LmdbStore implements Store {
       this.#scrubbed = null;
       this.#scrubbing = null;
     });
+    void scrubbing.then((error) => error === null && this.#options.starts?.clear());
     this.#scrubbing = scrubbing;
     return scrubbing;
   }

@@ -13,13 +13,10 @@ import { join } from 'node:path';
 /** So many crashes in a row are no accident. */
 const crashesMax = 3;
 
-/** A start went well if the store is closed, or stays open for this long. */
-const stableMillis = 5 * 60_000;
-
-/** The starts on one store since the last that went well. */
+/** The starts on one store since it was last closed or found intact. How long a run lasts proves
+ * nothing: the damaged page may be read only once an hour, and always before the scrub gets there. */
 export class StartCount {
   readonly #path: string;
-  #timer: NodeJS.Timeout | undefined;
 
   constructor(directory: string) {
     this.#path = join(directory, 'starts');
@@ -29,17 +26,15 @@ export class StartCount {
     return this.#count >= crashesMax;
   }
 
-  /** Counts this start, until it has gone well. */
+  /** Counts this start. */
   add(): void {
     ignoringErrors(() => {
       appendFileSync(this.#path, '', { mode: 0o600 });
       truncateSync(this.#path, this.#count + 1);
     });
-    this.#timer = setTimeout(() => this.clear(), stableMillis).unref();
   }
 
   clear(): void {
-    clearTimeout(this.#timer);
     ignoringErrors(() => rmSync(this.#path, { force: true }));
   }
 

@@ -1,0 +1,122 @@
+/**
+ * Mutants of checkpoints, and of what a member does about a damaged store.
+ */
+
+import type { Mutant } from './mutant.js';
+
+const checkpointer = 'src/replica/checkpoints/checkpointer.ts';
+const guardedStore = 'src/replica/checkpoints/guarded-store.ts';
+const unit = 'replica/checkpointer.test.ts';
+const worlds = { file: 'sim/store-worlds.test.ts', test: 'whatever happens to the stores' };
+
+/** The rules of docs/adr/0116, each broken. */
+export const checkpointMutants: readonly Mutant[] = [
+  {
+    name: 'log-compacted-before-the-checkpoint',
+    traps: [],
+    file: checkpointer,
+    from: "    this.#phase = 'writing';\n",
+    to: "    this.#phase = 'writing';\n    this.#deps.written(checkpoint.header.base);\n",
+    killer: { file: unit, test: 'only behind a checkpoint' },
+    why: 'after a power cut neither the store nor the log has some entries',
+  },
+  {
+    name: 'checkpoint-lacks-the-rows',
+    traps: [],
+    file: 'src/replica/checkpoints/checkpoint.ts',
+    from: '        yield* rows;\n',
+    to: '',
+    killer: { file: unit, test: 'gives the same machine' },
+    why: 'a restart loses keys',
+  },
+  {
+    name: 'checkpoint-chunks-unchecked',
+    traps: [],
+    file: 'src/replica/checkpoints/checkpoint.ts',
+    from: 'decodeUtf8(store.get(digestKey) ?? new Uint8Array()) !== digest.hex()',
+    to: 'false',
+    killer: { file: unit, test: 'lacks a chunk' },
+    why: 'a server starts without some leases or users',
+  },
+  {
+    name: 'checkpoint-dropped-on-a-full-disk',
+    traps: [],
+    file: checkpointer,
+    from: "    this.#phase = 'waiting';\n    this.#retryAt",
+    to: '    this.#pending?.written();\n    this.#pending = null;\n    this.#retryAt',
+    killer: worlds,
+    why: 'the next checkpoint lacks rows',
+  },
+  {
+    name: 'unwritten-rows-unlimited',
+    traps: [],
+    file: checkpointer,
+    from: 'factor * this.#options.unwrittenBytesMax',
+    to: 'factor * Infinity',
+    killer: { file: unit, test: 'unwritten rows have a limit' },
+    why: 'a slow or full disk exhausts the memory',
+  },
+  {
+    name: 'damaged-store-read-again',
+    traps: [],
+    file: guardedStore,
+    from: '    if (this.#damage !== null) throw this.#damage;\n',
+    to: '',
+    killer: { file: unit, test: 'damage is reported once' },
+    why: 'a machine that stopped in the middle of an entry answers',
+  },
+  {
+    name: 'damage-of-a-read-unreported',
+    traps: [],
+    file: guardedStore,
+    from: 'if (error instanceof StoreDamageError) this.#report(error);',
+    to: '',
+    killer: { file: unit, test: 'damage is reported once' },
+    why: 'a member fails requests for ever, and is never repaired',
+  },
+  {
+    name: 'damage-of-a-batch-unreported',
+    traps: [],
+    file: guardedStore,
+    from: "error?.code === 'DAMAGED'",
+    to: 'false',
+    killer: { file: unit, test: 'damage that a batch meets' },
+    why: 'the server exits at each checkpoint, and is never repaired',
+  },
+  {
+    name: 'damage-of-a-scrub-unreported',
+    traps: [],
+    file: guardedStore,
+    from: 'if (!this.#isClosed) this.#report(new StoreDamageError(message));',
+    to: '',
+    killer: { file: 'server/store-scrub.test.ts', test: 'a damaged row that nobody reads' },
+    why: 'damage stays until a majority has some',
+  },
+  {
+    name: 'damaged-member-cannot-stop',
+    traps: [],
+    file: checkpointer,
+    from: 'if (isAhead || isEarly || store.isDamaged) return this.#stopped?.();',
+    to: 'if (store.isDamaged) return;\n    if (isAhead || isEarly) return this.#stopped?.();',
+    killer: worlds,
+    why: 'the repair never begins',
+  },
+  {
+    name: 'lost-store-taken-for-empty',
+    traps: [],
+    file: 'src/replica/checkpoints/open-state.ts',
+    from: 'recovered.base.index === recovered.origin.index',
+    to: 'true',
+    killer: worlds,
+    why: 'a member with a compacted log goes on without its keys',
+  },
+  {
+    name: 'lost-store-not-rebuilt',
+    traps: [],
+    file: 'src/replica/checkpoints/open-state.ts',
+    from: "if (error?.code === 'DAMAGED') return rebuild(sources, error.message, opened);",
+    to: '',
+    killer: worlds,
+    why: 'a single server needs a backup although its log has everything',
+  },
+];

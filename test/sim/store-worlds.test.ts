@@ -1,0 +1,73 @@
+/**
+ * Small, busy worlds whose stores are damaged, fill up and lose power, while clients delete, list
+ * and compact many keys. They reach these paths much sooner than drawn worlds.
+ */
+// time limit: 600 s
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { sample } from '../soak.js';
+import { calmSwarm } from './many-servers.js';
+import { Marks } from './marks.js';
+import { inMacroTask } from './scheduler.js';
+import { etcdClass, type FaultClass, storeRotClass, zooKeeperClass } from './swarm.js';
+import { World } from './world.js';
+
+const servers = 5;
+const seconds = 30;
+
+/** A mutant gets all worlds of the soak: which of them finds it changes with the code. */
+const worlds = sample(process.env['MUTANT'] === undefined ? 3 : 30, 30);
+
+/** The faults of the worlds, in turn. */
+const mixes: readonly (readonly FaultClass[])[] = [
+  ['power', 'diskfull', 'slowdisk'],
+  ['crash', 'restart', etcdClass],
+  ['power', 'diskfail', zooKeeperClass],
+];
+
+function play(seed: number): World {
+  const calm = calmSwarm(servers);
+  const work = { hasBulkWork: true, hasLeases: true, hasWatches: true, ruledStreams: 1 };
+  const world = new World(
+    { seed, seconds, servers, without: new Set(), traceLines: 0 },
+    {
+      ...calm,
+      faults: new Set([storeRotClass, ...(mixes[seed % mixes.length] ?? [])]),
+      faultEveryMillis: 1500,
+      segmentBytesMax: 8192,
+      snapshotEntries: 20,
+      laggardBytesMax: 0,
+      scrubBytesPerSecond: 200_000,
+      checkpoints: { idleMillis: 500, unwrittenBytesMax: 8192 },
+      keySizes: { sectionKeys: 4, blockBytes: 100, commandKeys: 1, deletionKeys: 1 },
+      // Followers often apply entries that are not on their own disk yet.
+      disk: { ...calm.disk, syncMillisSpread: 20 },
+      workload: { ...calm.workload, ...work, pauseMillis: 200 },
+    },
+  );
+  world.run(seconds);
+  return world;
+}
+
+test('no answer is wrong and every member recovers, whatever happens to the stores', async () => {
+  const marks = new Marks();
+  for (let seed = 1; seed <= worlds; seed++) {
+    const world = await inMacroTask(() => play(seed)).catch((error: Error) => {
+      throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
+    });
+    marks.add(world.marks.entries());
+  }
+  const wanted = [
+    'member stopped for its damaged store',
+    'log compacted',
+    'large deletion',
+    'large lease ended',
+    'tombstone swept',
+    'sweeper waited for a reader',
+    'list went on at a compacted revision',
+  ] as const;
+  for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
+});
+
+test.run();
