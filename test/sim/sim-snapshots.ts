@@ -61,7 +61,7 @@ export function scrubOf(
 ): Scrub {
   const pace = { bytesPerSecond, restMillis: 500, roundMillis: 3000 };
   const store = storeScrub(state.store.engine as SimStore, state.store, deps.log);
-  const scrubber = new Scrubber('/data', pace, { ...deps, checksum, newHash, store });
+  const scrubber = new Scrubber('/data', pace, { ...deps, checksum, store });
   return {
     get status() {
       return scrubber.status;
