@@ -37,13 +37,26 @@ async function damageRow(server: ServerProcess, damage: (file: Buffer, offset: n
   fs.writeFileSync(path, file);
 }
 
-/** What this server alone says about the key; null: it gave no answer. */
-async function valueAt(servers: Servers, only: ServerProcess): Promise<string | null> {
-  const client = await servers.client({ only });
-  const options = { consistency: 'stale', timeoutMillis: 500 } as const;
-  const found = await client.get(key, options).catch(() => undefined);
+async function read(client: Client): Promise<string> {
+  const found = await client.get(key, { consistency: 'stale' });
+  return Buffer.from(found?.value ?? 'no such key').toString();
+}
+
+/** Starts the server, and reads the key there until `reaction` ends. Another server may answer. */
+async function readDamaged<T>(
+  servers: Servers,
+  victim: ServerProcess,
+  reaction: (from: number) => Promise<T>,
+): Promise<T> {
+  const from = victim.lines.length;
+  await servers.start(victim);
+  await victim.says('ready to serve client requests', { from });
+  const client = await servers.client({ only: victim });
+  const answer = read(client).catch(() => null);
+  const result = await reaction(from);
   await client.close();
-  return found === undefined ? null : Buffer.from(found?.value ?? 'no such key').toString();
+  assert.is((await answer) ?? value, value);
+  return result;
 }
 
 async function assertRepaired(servers: Servers, victim: ServerProcess): Promise<void> {
@@ -53,7 +66,7 @@ async function assertRepaired(servers: Servers, victim: ServerProcess): Promise<
     const isMember = members.some(({ memberId }) => memberId === self.memberId);
     return self.name === victim.name && isWhole && isMember && appliedIndex >= commitIndex;
   });
-  assert.is(await valueAt(servers, victim), value);
+  assert.is(await read(await servers.client({ only: victim })), value);
 }
 
 /** Fills more than a segment of the log, so that no server can build a store from its own. */
@@ -77,22 +90,19 @@ test('a member with a damaged store repairs itself, also if the engine crashes',
     await assertRepaired(servers, victim);
 
     await damageRow(victim, (file, row) => file.write('A', file.indexOf(value, row)));
-    await servers.start(victim);
-    let from = victim.lines.length;
-    const answer = await valueAt(servers, victim);
-    assert.ok(answer === null || answer === value, `it answered "${answer}"`);
-    await victim.says('the state of this member is wrong; it stops serving', { from });
-    await victim.says('joined the cluster', { from });
+    await readDamaged(servers, victim, async (from) => {
+      await victim.says('the state of this member is wrong; it stops serving', { from });
+      await victim.says('joined the cluster', { from });
+    });
     await assertRepaired(servers, victim);
 
-    // The length of the value, in the header of LMDB's node, now leads far beyond the file.
-    await damageRow(victim, (file, row) => file.writeUInt32LE(2_000_000_000, row - 9));
+    // The length of the value, in the header of LMDB's node, now leads beyond the end of the file.
+    await damageRow(victim, (file, row) => file.writeUInt32LE(10_000_000, row - 9));
     for (let crashes = 0; crashes < 3; crashes++) {
-      await servers.start(victim);
-      assert.is(await valueAt(servers, victim), null);
-      assert.match(String(await victim.exit()), /^SIG(BUS|SEGV)$/);
+      const signal = await readDamaged(servers, victim, () => victim.exit());
+      assert.match(String(signal), /^SIG(BUS|SEGV)$/);
     }
-    from = victim.lines.length;
+    const from = victim.lines.length;
     await servers.start(victim);
     await victim.says('verifying the store, because this server keeps crashing', { from });
     if (isLogCompacted) await victim.says('joined the cluster', { from });

@@ -105,7 +105,7 @@ test('the log may be compacted only behind a checkpoint that is on disk', () => 
   bench.apply(10);
   assert.equal(bench.reported, []);
   bench.engine.error = null;
-  bench.run.clock.pass(2000);
+  bench.clock.pass(2000);
   bench.apply(0);
   assert.equal(bench.reported, [10]);
 });
@@ -171,7 +171,7 @@ test('damage that a batch meets is reported, and the batch is not repeated', () 
   bench.store.onDamage = (reason) => reasons.push(reason);
   bench.engine.error = { code: 'DAMAGED', message: 'a broken link' };
   bench.apply(10);
-  bench.run.clock.pass(2000);
+  bench.clock.pass(2000);
   bench.apply(10);
   assert.equal([reasons, bench.engine.writes, bench.shortages], [['a broken link'], 1, []]);
 });

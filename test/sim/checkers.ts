@@ -175,7 +175,7 @@ export class Checkers implements Watcher {
   frozen(machine: Machine): void {
     // `#current` is not usable: the operator's request to stop a server runs outside its events.
     const shadow = [...this.shadows.values()].find((one) => one.machine === machine);
-    if (shadow === undefined) return;
+    if (shadow === undefined || shadow.store?.isDamaged === true) return;
     shadow.frozenAt = machine.appliedIndex;
     shadow.doubtfulSnapshots.delete(machine.appliedIndex);
     if (this.machines.isHarmed(machine)) shadow.harmedSnapshots.add(machine.appliedIndex);

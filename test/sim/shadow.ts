@@ -98,6 +98,8 @@ export class Shadow {
   /** The machine of its current run. */
   machine: object | null = null;
   machineIndex = 0;
+  /** The store of that machine. After damage, nobody can read it. */
+  store: { readonly isDamaged: boolean } | null = null;
   /** Indexes at which its state was frozen when it was already corrupted. */
   readonly harmedSnapshots = new Set<Index>();
   /** Index of the last frozen state, corrupted or not. Its snapshot may still be being written. */

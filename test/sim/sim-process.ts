@@ -81,7 +81,6 @@ export class SimProcess implements Clock, EventOwner {
     } catch (error) {
       const isOfStore = error instanceof StoreDamageError || error instanceof StoreClosedError;
       if (!isOfStore || !this.isDistrusted) throw error;
-      if (process.env['ESC']) console.log('ESCAPED', error.stack);
     }
   }
 

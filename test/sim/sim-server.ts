@@ -285,6 +285,7 @@ export class SimServer {
   #addState(place: Membership, opened: OpenedWal, done: OpenedDone): void {
     const of = { clusterId: place.clusterId, newestVersion: this.#plan.versions.newest };
     withState(this.#deps, of, this.#watched(place, opened), (error, whole) => {
+      (this.shadow as Shadow).store = whole?.state.store ?? null;
       done(error, whole === null ? null : this.#readOver(whole));
     });
   }

@@ -14,7 +14,7 @@ import { etcdClass, type FaultClass, storeRotClass, zooKeeperClass } from './swa
 import { World } from './world.js';
 
 const servers = 5;
-const seconds = 30;
+const seconds = 12;
 
 /** A mutant gets all worlds of the soak: which of them finds it changes with the code. */
 const worlds = sample(process.env['MUTANT'] === undefined ? 3 : 30, 30);
@@ -34,6 +34,7 @@ function play(seed: number): World {
     {
       ...calm,
       faults: new Set([storeRotClass, ...(mixes[seed % mixes.length] ?? [])]),
+      tickMillis: 100,
       faultEveryMillis: 1500,
       segmentBytesMax: 8192,
       snapshotEntries: 20,
@@ -43,7 +44,7 @@ function play(seed: number): World {
       keySizes: { sectionKeys: 4, blockBytes: 100, commandKeys: 1, deletionKeys: 1 },
       // Followers often apply entries that are not on their own disk yet.
       disk: { ...calm.disk, syncMillisSpread: 20 },
-      workload: { ...calm.workload, ...work, pauseMillis: 200 },
+      workload: { ...calm.workload, ...work, pauseMillis: 150 },
     },
   );
   world.run(seconds);

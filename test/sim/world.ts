@@ -261,9 +261,11 @@ export class World {
     };
     const warn = (fields: object, event: string): void => {
       say(fields, event);
-      // The simulation never changes bytes in transit.
+      // The simulation never changes bytes in transit. Only a damaged store excuses a failure.
+      const isExcused = this.#currentHost()?.shadow?.store?.isDamaged === true;
       const isWrong =
-        event === 'unreadable message dropped' || event === 'a request could not be answered';
+        event === 'unreadable message dropped' ||
+        (event === 'a request could not be answered' && !isExcused);
       if (!isWrong) return;
       this.checkers.check(() => {
         throw new Violation(`${name}: ${event} ${JSON.stringify(fields)}`);

@@ -140,6 +140,17 @@ test('a crash of the verifier counts as damage', async () => {
   await close(store);
 });
 
+/** Starts a process that reads stores, until it crashes on one. */
+function startReader() {
+  const child = spawn(process.execPath, script('store-reading-process.ts'));
+  const ended = once(child, 'close').then(([code, signal]) => (signal ? 'crash' : `exit ${code}`));
+  const read = (directory: string): Promise<string> => {
+    child.stdin.write(`${directory}\n`);
+    return Promise.race([ended, once(child.stdout, 'data').then(([line]) => String(line).trim())]);
+  };
+  return { read, stop: () => child.stdin.end() };
+}
+
 test('no flipped bit gives a wrong answer, and verifying finds each that reads find', async () => {
   const [original, directory, rng] = [newDirectory(), newDirectory(), new Rng(3)];
   const store = await openStore(original);
@@ -148,18 +159,20 @@ test('no flipped bit gives a wrong answer, and verifying finds each that reads f
   }
   await close(store);
   const counts: Record<string, number> = {};
-  for (let flip = 0; flip < sample(3, 1000); flip++) {
+  let reader = startReader();
+  for (let flip = 0; flip < sample(10, 1000); flip++) {
     const file = fs.readFileSync(join(original, '1.mdb'));
     const offset = rng.below(file.length);
     file.writeUInt8(file.readUInt8(offset) ^ (1 << rng.below(8)), offset);
     fs.writeFileSync(join(directory, '1.mdb'), file);
-    const read = spawnSync(process.execPath, [...script('store-reading-process.ts'), directory]);
-    const outcome = read.signal === null ? String(read.stdout).trim() : 'crash';
+    const outcome = await reader.read(directory);
+    if (outcome === 'crash') reader = startReader();
     const verdict = (await verifyStore(directory))?.code ?? 'intact';
     const kind = `reads: ${outcome}, verifier: ${verdict}`;
     assert.match(kind, /^reads: (right.*intact|(right|damage|crash).*DAMAGED)$/, `byte ${offset}`);
     counts[kind] = (counts[kind] ?? 0) + 1;
   }
+  reader.stop();
   console.log(counts);
 });
 

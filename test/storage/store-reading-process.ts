@@ -1,12 +1,15 @@
 /**
- * Reads each row of the store with flipped bits, and prints "right", "wrong" or "damage".
+ * Reads each row of stores with flipped bits, and prints "right", "wrong" or "damage" for each.
+ * Their directories are the lines of its input.
  */
 
+import { createInterface } from 'node:readline';
 import { StoreDamageError } from '../../src/base/store.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
-import { numbered, scanned, text } from './store-fixture.js';
+import { close, numbered, scanned, text } from './store-fixture.js';
 
 const rows = [...numbered('k', 2000, 40), ...numbered('v', 4, 6000)];
+const all = rows.map(([key, value]) => `${key}=${text(value)}`).join();
 const outcomes = new Set<string>();
 
 function noteError(error: unknown): null {
@@ -24,9 +27,13 @@ function check(isRight: () => boolean): void {
   }
 }
 
-const store = await openStore(process.argv[2] ?? '', { readOnly: true }).catch(noteError);
-if (store !== null) {
-  for (const [key, value] of rows) check(() => text(store.get(key)) === text(value));
-  check(() => scanned(store).join() === rows.map(([key, value]) => `${key}=${text(value)}`).join());
+for await (const directory of createInterface({ input: process.stdin })) {
+  outcomes.clear();
+  const store = await openStore(directory, { readOnly: true }).catch(noteError);
+  if (store !== null) {
+    for (const [key, value] of rows) check(() => text(store.get(key)) === text(value));
+    check(() => scanned(store).join() === all);
+    await close(store);
+  }
+  console.log(['wrong', 'damage'].find((outcome) => outcomes.has(outcome)) ?? 'right');
 }
-console.log(['wrong', 'damage'].find((outcome) => outcomes.has(outcome)) ?? 'right');
