@@ -37,6 +37,7 @@ import { queueMutants } from './queue-mutants.js';
 import { readerMutants } from './reader-mutants.js';
 import { replicaMutants } from './replica-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
+import { retentionMutants } from './retention-mutants.js';
 import { rowMutants } from './row-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
@@ -80,6 +81,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...clusterMutants,
   ...spaceMutants,
+  ...retentionMutants,
   ...storeMutants,
   ...checkpointMutants,
   ...rowMutants,
