@@ -14,7 +14,7 @@ import {
 } from '../../src/machine/new-cluster.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { table } from '../../src/machine/store/tables.js';
-import { Bench, countRows, base, configurationOf, outcome, text } from './fixtures.js';
+import { Bench, base, configurationOf, countRows, outcome, text } from './fixtures.js';
 import { range } from './key-ops.js';
 import { timeCheckpoint } from './time-checkpoint.js';
 

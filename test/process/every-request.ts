@@ -132,7 +132,11 @@ export async function sendEveryGrpcRequest(address: string, others: readonly str
       return client.open(rest, types, { name, isUnary: true }).send(request);
     }
     await answered(path, callGrpc(client, [path, method], request));
-    if (json) await answered(json, sendHttp(address, json, request).then((it) => it.destroy()));
+    if (json)
+      await answered(
+        json,
+        sendHttp(address, json, request).then((it) => it.destroy()),
+      );
   };
   for (const [{ services, jsonPaths }, rows] of apis) {
     for (const [service, methods] of Object.entries(services)) {
