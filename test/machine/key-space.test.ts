@@ -3,6 +3,8 @@
  * compacted goes, the history has a bound, and a read of the distant past takes few steps.
  */
 
+// long: it writes tens of thousands of keys
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Command } from '../../src/machine/commands/commands.js';

@@ -3,6 +3,8 @@
  * replies, leases and sessions.
  */
 
+// long: it fills limits in many ways
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { idempotencyMillisMax } from '../../src/base/limits.js';

@@ -30,6 +30,7 @@ function results<T>(steps: Steps<T>, made?: Bench): readonly T[] {
     made.put(`k${(5 * count) % 1000}`, 'x'.repeat(30_000));
     made.apply({ op: 'grantLease', tag: null, lease: 5 + count, ttlMillis: 9000 });
     made.apply({ op: 'compactKeys', tag: null, revision: made.machine.revision });
+    while (made.machine.sweep());
   }
   return all;
 }

@@ -3,6 +3,8 @@
  * again.
  */
 
+// long: it fills the quota in many ways
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Order } from '../../src/machine/commands/built-commands.js';
@@ -27,6 +29,8 @@ class Stage {
   readonly log = new EventLog();
   readonly quota: StateQuota;
   disk: DiskSpace | null = null;
+  /** The length of the commands that `execute` has applied. */
+  admittedBytes = 0;
 
   constructor(bounds: StateBounds | null) {
     const { clock, log, bench } = this;
@@ -51,8 +55,10 @@ class Stage {
   /** Applies a command if the quota admits it. @returns whether both have succeeded */
   execute(order: Order | Command): boolean {
     this.quota.ticked();
-    const admission = this.quota.admit(encodeCommand(untagged(order)));
+    const encoded = encodeCommand(untagged(order));
+    const admission = this.quota.admit(encoded);
     if (!admission.ok) return false;
+    this.admittedBytes += encoded.length;
     admission.value?.();
     return this.bench.apply(untagged(order)).kind !== 'refused';
   }
@@ -113,7 +119,8 @@ for (const [name, { store, free }] of Object.entries({ ...waysToStore, users, hi
     const stage = new Stage(small);
     const { machine } = stage.bench;
     for (let n = 0; store(n, machine).every((order) => stage.execute(order)); n++) {
-      assert.ok(machine.weigh().now.total < 2 * small.total, 'it is not stopped');
+      const bytes = Math.max(stage.admittedBytes, machine.weigh().now.total);
+      assert.ok(bytes < 2 * small.total, 'it is not stopped');
     }
     assert.is(stage.validate(put), 'STATE_FULL');
     assert.ok(free(machine).every((order) => stage.execute(order)));
