@@ -1,7 +1,7 @@
 /**
  * The key-value store beside its plain twin, with hundreds of keys, so that its index has many
- * nodes: whatever is written, deleted, ended and compacted, every past reads as that of the twin, and so
- * does a store made of a snapshot, which then goes on in its place. A failure comes with the
+ * nodes: whatever is written, deleted, ended and compacted, every past reads as that of the twin,
+ * and so does a store made of a snapshot, which then goes on in its place. A failure comes with the
  * shortest history that shows it.
  */
 

@@ -79,7 +79,7 @@ export class Store {
     return modelResult(reply);
   }
 
-  /** Deletes the keys of a lease. Unless its sizes are the usual ones, it sweeps after a preparation.
+  /** Deletes the keys of a lease. With unusual sizes, it sweeps after a preparation.
    * @returns their number */
   endLease(lease: number, isPrepared: boolean): number {
     if (isPrepared) for (const _ of this.keys.prepareLeaseDeletion(lease));
