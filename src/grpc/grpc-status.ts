@@ -2,7 +2,8 @@
  * Status codes and errors of gRPC calls. Source: grpc.io, "Status codes", and "gRPC over HTTP2".
  */
 
-import { utf8Bytes } from '../base/utf8.js';
+import { oneLine } from '../base/one-line.js';
+import { utf8Bytes, utf8Length } from '../base/utf8.js';
 
 /** The codes that we use. */
 export const statusCode = {
@@ -56,10 +57,14 @@ export class GrpcFailure extends Error {
   }
 }
 
+/** A longer message is cut: clients drop headers of more than 8 KiB, and then get no status. */
+const messageBytesMax = 2048;
+
 /** Encodes a message as a header value: UTF-8, with `%XX` for all but printable ASCII. */
 export function percentEncoded(message: string): string {
+  const isShort = utf8Length(message) <= messageBytesMax;
   let text = '';
-  for (const byte of utf8Bytes(message)) {
+  for (const byte of utf8Bytes(isShort ? message : oneLine(message, messageBytesMax))) {
     const isPlain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
     text += isPlain
       ? String.fromCharCode(byte)

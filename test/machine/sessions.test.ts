@@ -321,6 +321,13 @@ test('a long reply is a row until it is acknowledged, and no checkpoint encodes 
   assert.is(rows(), 0);
 });
 
+test('a stored error does not repeat a long name of its command', () => {
+  const bench = new Bench();
+  const deletion = { op: 'deleteStream', stream: 's'.repeat(100_000), existedAt: 1 } as const;
+  const reply = bench.apply({ ...deletion, tag: tag(bench.register(), 1) });
+  assert.is(reply.kind === 'refused' && reply.error.message.length, 512);
+});
+
 test('short replies count too, so that all sessions together cannot keep millions', () => {
   const bench = new Bench();
   const revoke = { op: 'revokeLease', lease: 1 } as const;

@@ -17,6 +17,7 @@ import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { callGrpc, callNative, nativeStream } from '../access/callers.js';
 import * as operations from '../access/operations.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
+import { sample } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
 import { within } from './servers.js';
@@ -53,8 +54,10 @@ function enlargementsOf(value: unknown): readonly Variant[] {
   });
 }
 
+/** The request itself, and its enlargements. The CI sends only the last of these. */
 function variantsOf(request: object): readonly Variant<object>[] {
-  return [() => request, ...(enlargementsOf(request) as Variant<object>[])];
+  const all = [() => request, ...(enlargementsOf(request) as Variant<object>[])];
+  return sample(all.slice(-1), all);
 }
 
 function answered(name: string, call: Promise<unknown>): Promise<unknown> {

@@ -1,14 +1,16 @@
 /**
- * Three real servers with 512 MiB each, and more data than that. No request, however large, makes
- * one of them exit or exceed its memory. The tests share the cluster, and build on each other.
+ * Three real servers with 512 MiB each. No request, however large, makes one of them exit or exceed
+ * its memory. In the soak they have six times as much data; `LARGE=600` sets the MiB. The tests
+ * share the cluster, and build on each other.
  */
 
-// soak only: even its smallest size takes more than five minutes
-// runs alone: three servers write gigabytes
+// long: it takes about a minute
+// runs alone: three servers work as fast as they can
 // time limit: 3000 s
 
 import { readFileSync } from 'node:fs';
 import * as http2 from 'node:http2';
+import { json } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
 import { mebibyte } from '../../src/base/units.js';
@@ -31,26 +33,30 @@ import { sample } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
 import * as every from './every-request.js';
-import { type ServerProcess, Servers, within } from './servers.js';
+import { type LogLine, type ServerProcess, Servers, within } from './servers.js';
 
 const test = testWith(linux);
 
 const memoryMiB = 512;
 /** Values of 1 MiB, keys of one lease, and ephemeral nodes of one session. */
-const largeKeys = sample(560, 3000);
-const smallKeys = sample(50_000, 1_500_000);
+const largeKeys = Number(process.env['LARGE'] ?? sample(24, 3000));
+const smallKeys = sample(10_000, 1_500_000);
 const ephemerals = sample(10_000, 400_000);
-const quotaMiB = sample(700, 4000);
+const quotaMiB = largeKeys + sample(88, 1000);
 
 const flags = [
   ...['--memory-bytes-max', `${memoryMiB}MiB`, '--state-bytes-max', `${quotaMiB}MiB`],
   ...['--catch-up-bytes', '0', '--snapshot-entries', '100'],
   ...['--stabilisation', '300', '--console', 'write'],
-  // The test and three servers may share two cores. It is not about elections.
-  ...['--election-timeout-min', '3s', '--election-timeout-max', '5s'],
 ];
 /** Node.js gives its heap half of a container. */
 const environment = { NODE_OPTIONS: `--max-old-space-size=${memoryMiB / 2}` };
+/** The largest requests take a second of CPU time, and the test and three servers may share two
+ * busy cores. It is not about elections. */
+const startOptions = (seconds: number) => {
+  const [min, max] = [`${seconds}s`, `${2 * seconds}s`];
+  return { environment, flags: ['--election-timeout-min', min, '--election-timeout-max', max] };
+};
 const timeoutMillis = 600_000;
 
 const value = Buffer.alloc(mebibyte, 'v');
@@ -72,7 +78,9 @@ function memoryOf({ pid, isRunning }: ServerProcess): number {
   return [pid, ...children].reduce((sum: number, one) => sum + anonymousMiB(Number(one)), 0);
 }
 
-/** A test after which all servers must run, and must have kept their limit. */
+const isError = ({ level }: LogLine): boolean => Number(level) >= 50;
+
+/** A test after which all servers must run, have logged no error, and have kept their limit. */
 function step(name: string, body: () => Promise<void>): void {
   test(name, async () => {
     const begunAt = performance.now();
@@ -80,8 +88,12 @@ function step(name: string, body: () => Promise<void>): void {
     const highest = Math.round(peak.take());
     console.log(`${highest} MiB, ${Math.round(performance.now() - begunAt)} ms: ${name}`);
     for (const server of servers.all) assert.ok(server.isRunning, server.tail());
+    const errors = servers.all.flatMap(({ lines }) => lines.filter(isError));
+    assert.equal(errors, []);
     assert.ok(highest > 0 && highest <= memoryMiB, `a server took ${highest} MiB`);
-    if (error !== undefined) throw error;
+    if (error === undefined) return;
+    console.log(servers.all.map((server) => server.tail()).join('\n\n'));
+    throw error;
   });
 }
 
@@ -138,14 +150,12 @@ function count<Q extends Fields>(
   }).finally(() => session.destroy());
 }
 
-/** Sends JSON, or a GET without a body. It counts the bytes of the answer. */
+/** Makes a request by HTTP, and counts the bytes of its answer. */
 async function countHttp(path: string, body?: object) {
-  const init = { method: 'POST', headers: { 'content-type': 'application/json' } };
-  const request = body && { ...init, body: JSON.stringify(body) };
-  const response = await fetch(`http://${address}${path}`, request);
+  const response = await every.sendHttp(address, path, body);
   let bytes = 0;
-  for await (const chunk of response.body ?? []) bytes += chunk.length;
-  return { status: response.status, bytes };
+  for await (const chunk of response) bytes += chunk.length;
+  return { status: response.statusCode, bytes };
 }
 
 /** Watches with previous values, and without asking for fragments. */
@@ -163,7 +173,7 @@ async function etcdWatch(range: { readonly key: Uint8Array; readonly range_end: 
 }
 
 test.before(async () => {
-  for (const name of ['a', 'b', 'c']) await servers.add(name, { environment });
+  for (const name of ['a', 'b', 'c']) await servers.add(name, startOptions(10));
   await servers.untilVoters(3);
   peak = new Peak(() => Math.max(...servers.all.map(memoryOf)));
   client = await servers.client({ timeoutMillis });
@@ -183,16 +193,23 @@ step('a lease gets many small keys', async () => {
   });
 });
 
-step('a follower with data catches up by a snapshot that is larger than its memory', async () => {
+step('a follower with data catches up by a snapshot', async () => {
   const follower = servers.all.find((server) => server.address !== address) as ServerProcess;
-  const before = sample(40, 1000);
+  const before = Math.floor(largeKeys / 3);
   await forEach(before, 8, (n) => client.put(`large/${n}`, largeValue(n)));
   await follower.kill();
   await forEach(largeKeys - before, 8, (n) =>
     client.put(`large/${before + n}`, largeValue(before + n)),
   );
+  // A leader keeps as much log as it has state, in whole segments, and its last entries.
+  await forEach(before + 88, 8, async (n) => {
+    const { revision } = await client.put(`large/${n % largeKeys}`, largeValue(n % largeKeys));
+    if (n % 8 === 0) await codeOf(client.compact(revision));
+  });
+  await forEach(250, 1, () => client.put('large/0', value.subarray(0, 1)));
+  await client.put('large/0', value);
   const from = follower.lines.length;
-  await servers.start(follower, { environment });
+  await servers.start(follower, startOptions(10));
   const { commitIndex } = await client.status();
   const isLevel = ({ self, appliedIndex }: ClusterStatus): boolean =>
     self.name === follower.name && appliedIndex >= commitIndex;
@@ -203,7 +220,7 @@ step('a follower with data catches up by a snapshot that is larger than its memo
 });
 
 step('large values are written again and again', async () => {
-  await forEach(sample(60, 6000), 16, (n) => client.put(`large/${n % largeKeys}`, largeValue(n)));
+  await forEach(sample(8, 6000), 16, (n) => client.put(`large/${n % largeKeys}`, largeValue(n)));
 });
 
 step('the library sends its largest writes', async () => {
@@ -212,6 +229,8 @@ step('the library sends its largest writes', async () => {
   const { prevKv } = await client.put(key, value, { prevKv: true });
   await client.put('large/0', value, { prevKv: true, idempotencyKey: 'once' });
   assert.is(prevKv?.value.length, value.length);
+  // Each scan takes 50 ms to pass this key.
+  if (sample(true, false)) await client.delete(key);
   await client.txn({ do: listOf(txnOpsMax, (n) => ({ put: `txn/${n}`, value: 'v'.repeat(200) })) });
   assert.is(await codeOf(client.delete({ prefix: 'large/' }, { prevKv: true })), 'TOO_LARGE');
   // The cluster keeps the last reply of each session.
@@ -235,7 +254,7 @@ step('the longest keys are written, listed and deleted', async () => {
   let written = 0;
   for (
     let code = 'ok';
-    code === 'ok' && written < sample(4, 300);
+    code === 'ok' && written < sample(2, 300);
     written += Number(code === 'ok')
   ) {
     code = await codeOf(client.put(keyOf(written), value));
@@ -261,14 +280,14 @@ step('the library lists everything', async () => {
 step("etcd's clients list everything, also during compactions", async () => {
   const range = (request: Writable<typeof etcd.RangeRequest.fields>) =>
     count('/etcdserverpb.KV/Range', [etcd.RangeRequest, request]);
-  const all = await range(everything);
-  assert.ok(all.status === 0 && all.bytes > largeKeys * mebibyte, JSON.stringify(all));
+  for (const all of await Promise.all(listOf(sample(2, 4), () => range(everything)))) {
+    assert.ok(all.status === 0 && all.bytes > largeKeys * mebibyte, JSON.stringify(all));
+  }
   const sorted = await range({ ...everything, sort_order: 2, sort_target: 4 });
   assert.ok(sorted.status === 8 || sorted.bytes > largeKeys * mebibyte, JSON.stringify(sorted));
   const txn = { success: listOf(128, () => ({ request_range: prefixOf('large') })) };
   assert.is((await count('/etcdserverpb.KV/Txn', [etcd.TxnRequest, txn])).status, 8);
-  const json = { key: 'AA==', range_end: 'AA==' };
-  assert.ok((await countHttp('/v3/kv/range', json)).bytes > largeKeys * mebibyte);
+  assert.ok((await countHttp('/v3/kv/range', everything)).bytes > largeKeys * mebibyte);
   const keys = { ID: lease, keys: true };
   const path = '/etcdserverpb.Lease/LeaseTimeToLive';
   assert.ok((await count(path, [etcd.LeaseTimeToLiveRequest, keys])).bytes > smallKeys * 10);
@@ -297,8 +316,7 @@ step('the console answers each question, writes, and takes a backup', async () =
   }
   const changes = listOf(3, (n) => ({ key: `console/${n}`, value: `${value}`, expected: null }));
   assert.is((await countHttp('/console/do/write', { space: 'keys', changes })).status, 200);
-  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
-  const file = await (await fetch(`http://${address}/console/do/backup`, init)).json();
+  const file = await json(await every.sendHttp(address, '/console/do/backup', {}));
   assert.type(file, 'string', JSON.stringify(file));
   assert.ok((await countHttp(String(file))).bytes > largeKeys * mebibyte);
 });
@@ -380,7 +398,7 @@ step('the store is filled, everything is deleted while watched, and all restart'
   assert.ok((await client.delete({ prefix: '' })).count > largeKeys);
   assert.ok((await watch.revision()) > 10);
   for (const server of servers.all) await server.kill();
-  await Promise.all(servers.all.map((server) => servers.start(server, { environment })));
+  await Promise.all(servers.all.map((server) => servers.start(server, startOptions(2))));
   assert.is((await client.range({ prefix: '' })).count, 0);
   await servers.until('space', ({ self }) => self.role === 'leader' && self.alarm === null);
   await client.put('again', value);

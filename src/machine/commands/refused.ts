@@ -4,11 +4,17 @@
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
+import { oneLine } from '../../base/one-line.js';
 import type { ApplyMeta, Reply } from './commands.js';
+
+/** A message may repeat a name of megabytes from its command, and the session stores it. */
+export const messageCharsMax = 512;
 
 /** Returns a reply with this error. */
 export function refusedWith({ index, term }: ApplyMeta, error: ErrorInfo): Reply {
-  return { kind: 'refused', error, index, term };
+  if (error.message.length <= messageCharsMax) return { kind: 'refused', error, index, term };
+  const message = oneLine(error.message, messageCharsMax);
+  return { kind: 'refused', error: { ...error, message }, index, term };
 }
 
 /** Returns a reply with an error of this code. */

@@ -15,6 +15,7 @@ import type { Index } from '../../raft/types.js';
 import type { Caller } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply, SessionCommand } from '../commands/commands.js';
 import type { KeyResult, KeyValue } from '../commands/key-commands.js';
+import { messageCharsMax } from '../commands/refused.js';
 import type { SessionTag } from '../commands/session-tag.js';
 import { reply as replyFormat } from '../formats.js';
 import {
@@ -373,7 +374,7 @@ function contentBytes(reply: Reply): number {
   switch (reply.kind) {
     case 'refused':
       // Not the length of its message, which may differ between versions of the program.
-      return 2 * resultCost;
+      return messageCharsMax;
     case 'streamChanged':
       return resultCost * (2 + reply.state.views.length);
     case 'put':
