@@ -1,9 +1,11 @@
 /**
- * Bit rot: every ten seconds bits are flipped in all data files of two of five servers while they
- * run. Then one of the two, in turns, is killed and restarted, so that it must read its files. It
+ * Bit rot: every ten seconds bits are flipped on two of five servers while they run: in all data
+ * files of one, and only in the store of the other, because a damaged log would hide that damage.
+ * Then one of the two, in turns, is killed and restarted, so that it must read its files. It
  * either repairs itself, or ends with a message about the damage. Then its disk is wiped, as the
- * message says, and it joins again. Meanwhile both must answer reads of old records from their
- * disks. The other three never fail, because the cluster tolerates only two losses.
+ * message says, and it joins again. LMDB may also crash. Meanwhile both must answer reads of old
+ * records from their disks. The other three never fail, because the cluster tolerates only two
+ * losses.
  */
 
 import { nowMicros } from './agent-calls.js';
@@ -23,6 +25,15 @@ export interface RotOptions extends TrialOptions {
  * log. */
 export const rotDefaults = Object.freeze({ periodMillis: 10_000, share: 1e-5 });
 
+/** A store is much smaller than a log, so this many times the share of its bits is flipped. */
+const storeFactor = 10;
+
+/** Checkpoints are frequent, or the stores would be empty. */
+const flags = ['--snapshot-entries', '200', '--stabilisation', '300'];
+
+/** One of so many starts after kills verifies the store (src/storage/store/start-count.ts). */
+const startsPerVerification = 4;
+
 /** Time from the bit flips to the kill, milliseconds. Damage in the very last batch before a crash
  * looks like a torn one (docs/storage.md), so that batch must be written after the flips. */
 const writesOnMillis = 1000;
@@ -35,7 +46,7 @@ export function runRot(
   options: RotOptions,
   say: (line: string) => void,
 ): Promise<TrialReport> {
-  return new Rot(new Trial(lab, options, say), options).run();
+  return new Rot(new Trial(lab, { ...options, flags }, say), options).run();
 }
 
 class Rot {
@@ -45,6 +56,7 @@ class Rot {
   /** Servers with bits flipped since their last start. */
   readonly #spoiled = new Set<LabServer>();
   #turns = 0;
+  #storeBits = 0;
 
   constructor(trial: Trial, options: RotOptions) {
     this.#trial = trial;
@@ -62,18 +74,29 @@ class Rot {
       for (const server of [...this.#spoiled]) {
         // The other server may still be replacing its old, dead member.
         await this.#trial.lab.untilVoters(this.#trial.lab.servers.length, startMillis);
-        await this.#restart(server);
+        await this.#restartUntilClean(server);
       }
+      if (this.#storeBits === 0) throw new Error('no bit of a store was flipped');
     });
+  }
+
+  /** Damage that nobody has read yet must not strike during the final checks. */
+  async #restartUntilClean(server: LabServer): Promise<void> {
+    for (let starts = 0; starts < startsPerVerification; starts++) {
+      await this.#restart(server);
+      if (server.reported.some((line) => /verifying the store|joins again/.test(line))) return;
+    }
   }
 
   async #strike(): Promise<void> {
     const { lab, rng } = this.#trial;
     assertAllRun(lab.without(...this.#rotten));
     const { share } = this.#options;
-    const turned = this.#rotten.map(({ data }) => turnBits(data, share, rng, isData));
-    const names = this.#rotten.map(({ name }, at) => `${turned[at]} bits of ${name}`);
-    this.#trial.note(`rot: ${names.join(', ')}`);
+    const [first, second] = this.#rotten as [LabServer, LabServer];
+    const bits = turnBits(first.data, share, rng, isData);
+    const storeBits = turnBits(second.data, storeFactor * share, rng, isStore);
+    this.#storeBits += storeBits;
+    this.#trial.note(`rot: ${bits} bits of ${first.name}, ${storeBits} of ${second.name}'s store`);
     for (const server of this.#rotten) this.#spoiled.add(server);
     await pauseUntil(nowMicros() + writesOnMillis * 1000);
     for (const server of this.#rotten) await this.#readOld(server);
@@ -92,7 +115,10 @@ class Rot {
   /** Kills the server if it still runs. Starts it with its files, or else with an empty disk. */
   async #restart(server: LabServer): Promise<void> {
     const { name } = server;
+    const found = server.reported.find((line) => /the store is damaged/.test(line));
+    if (found !== undefined) this.#trial.note(`no fault: ${name} had found damage: ${found}`);
     if (server.isRunning) await server.kill();
+    else if (await hasCrashed(server)) this.#trial.note(`${name} had crashed`);
     else this.#trial.note(`${name} had ended: ${lastWord(server)}`);
     this.#spoiled.delete(server);
     const from = server.lines.length;
@@ -104,6 +130,7 @@ class Rot {
       this.#trial.note(`no fault: ${name} ${anew ? 'joins again' : 'goes on'}`);
       return;
     }
+    if (await hasCrashed(server)) return this.#trial.note(`${name} crashes as it starts`);
     this.#trial.note(`no fault: ${name} is wiped: ${lastWord(server)}`);
     server.wipe();
     await this.#trial.lab.start(server);
@@ -113,6 +140,15 @@ class Rot {
 /** Whether a file belongs to the running server. Logs that it has set aside do not. */
 function isData(path: string): boolean {
   return !path.startsWith('lock') && !path.startsWith('put-out-');
+}
+
+function isStore(path: string): boolean {
+  return /^store\/\d+\.mdb$/.test(path);
+}
+
+/** Whether a server that has ended did so as LMDB does on a damaged page. */
+async function hasCrashed(server: LabServer): Promise<boolean> {
+  return /^SIG(BUS|SEGV|ABRT)$/.test(String(await server.exit()));
 }
 
 /** The reason for which a server ended. @throws Error when it did not report damage. */

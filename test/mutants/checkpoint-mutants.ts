@@ -1,11 +1,12 @@
 /**
- * Mutants of checkpoints, and of what a member does about a damaged store.
+ * Mutants of checkpoints, of the installation of a snapshot, and of what a member does about a damaged store.
  */
 
 import type { Mutant } from './mutant.js';
 
 const checkpointer = 'src/replica/checkpoints/checkpointer.ts';
 const guardedStore = 'src/replica/checkpoints/guarded-store.ts';
+const openState = 'src/replica/checkpoints/open-state.ts';
 const unit = 'replica/checkpointer.test.ts';
 const worlds = { file: 'sim/store-worlds.test.ts', test: 'whatever happens to the stores' };
 
@@ -104,7 +105,7 @@ export const checkpointMutants: readonly Mutant[] = [
   {
     name: 'lost-store-taken-for-empty',
     traps: [],
-    file: 'src/replica/checkpoints/open-state.ts',
+    file: openState,
     from: 'recovered.base.index === recovered.origin.index',
     to: 'true',
     killer: worlds,
@@ -113,10 +114,37 @@ export const checkpointMutants: readonly Mutant[] = [
   {
     name: 'lost-store-not-rebuilt',
     traps: [],
-    file: 'src/replica/checkpoints/open-state.ts',
+    file: openState,
     from: "if (error?.code === 'DAMAGED') return rebuild(sources, error.message, opened);",
     to: '',
     killer: worlds,
     why: 'a single server needs a backup although its log has everything',
+  },
+  {
+    name: 'store-from-before-the-snapshot-used',
+    traps: [],
+    file: openState,
+    from: 'const message = misfit(header, sources);',
+    to: 'const message = null;',
+    killer: worlds,
+    why: 'after an installation the machine lacks entries that the log does not have',
+  },
+  {
+    name: 'snapshot-loaded-over-old-rows',
+    traps: [],
+    file: openState,
+    from: '  directory.remove((error) => {',
+    to: '  ((then: Done) => then(null))((error) => {',
+    killer: worlds,
+    why: 'keys that were deleted meanwhile come back',
+  },
+  {
+    name: 'snapshot-loaded-without-a-checkpoint',
+    traps: [],
+    file: openState,
+    from: 'while (checkpoint.encodeNext());',
+    to: '',
+    killer: worlds,
+    why: 'the snapshot is removed, and the next start finds no state',
   },
 ];

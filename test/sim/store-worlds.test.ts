@@ -38,7 +38,8 @@ function play(seed: number): World {
       faultEveryMillis: 1500,
       segmentBytesMax: 8192,
       snapshotEntries: 20,
-      laggardBytesMax: 0,
+      // A complete log must be enough for a new store.
+      laggardBytesMax: seed % 4 === 2 ? null : 0,
       scrubBytesPerSecond: 200_000,
       checkpoints: { idleMillis: 500, unwrittenBytesMax: 8192 },
       keySizes: { sectionKeys: 4, blockBytes: 100, commandKeys: 1, deletionKeys: 1 },
@@ -62,6 +63,7 @@ test('no answer is wrong and every member recovers, whatever happens to the stor
   const wanted = [
     'member stopped for its damaged store',
     'log compacted',
+    'snapshot of another installed',
     'large deletion',
     'large lease ended',
     'tombstone swept',
