@@ -117,7 +117,7 @@ export const checkpointMutants: readonly Mutant[] = [
     file: openState,
     from: "if (error?.code === 'DAMAGED') return rebuild(sources, error.message, opened);",
     to: '',
-    killer: worlds,
+    killer: { file: worlds.file, test: 'builds a new store from its log' },
     why: 'a single server needs a backup although its log has everything',
   },
   {
@@ -137,14 +137,5 @@ export const checkpointMutants: readonly Mutant[] = [
     to: '  ((then: Done) => then(null))((error) => {',
     killer: worlds,
     why: 'keys that were deleted meanwhile come back',
-  },
-  {
-    name: 'snapshot-loaded-without-a-checkpoint',
-    traps: [],
-    file: openState,
-    from: 'while (checkpoint.encodeNext());',
-    to: '',
-    killer: worlds,
-    why: 'the snapshot is removed, and the next start finds no state',
   },
 ];

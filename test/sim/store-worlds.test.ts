@@ -38,8 +38,7 @@ function play(seed: number): World {
       faultEveryMillis: 1500,
       segmentBytesMax: 8192,
       snapshotEntries: 20,
-      // A complete log must be enough for a new store.
-      laggardBytesMax: seed % 4 === 2 ? null : 0,
+      laggardBytesMax: 0,
       scrubBytesPerSecond: 200_000,
       checkpoints: { idleMillis: 500, unwrittenBytesMax: 8192 },
       keySizes: { sectionKeys: 4, blockBytes: 100, commandKeys: 1, deletionKeys: 1 },
@@ -71,6 +70,14 @@ test('no answer is wrong and every member recovers, whatever happens to the stor
     'list went on at a compacted revision',
   ] as const;
   for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
+});
+
+test('a single server builds a new store from its log, if that is complete', async () => {
+  const options = { seed: 1, seconds: 200, servers: 1, without: new Set<never>(), traceLines: 0 };
+  const swarm = { ...calmSwarm(1), snapshotEntries: 20, faults: new Set([storeRotClass] as const) };
+  const world = new World(options, swarm);
+  await inMacroTask(() => world.run(options.seconds));
+  assert.ok(world.marks.count('store lost beside a complete log') >= 10);
 });
 
 test.run();
