@@ -111,6 +111,15 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'after a rescue the state of the old cluster comes back',
   },
   {
+    name: 'sweeping-stops-the-applier',
+    traps: [],
+    file: 'src/replica/checkpoints/checkpointer.ts',
+    from: 'const sweptShare = 1 / 8;',
+    to: 'const sweptShare = 1;',
+    killer: { file: 'replica/checkpointer.test.ts', test: 'sweeping leaves room' },
+    why: 'after a large deletion, other clients wait for each checkpoint',
+  },
+  {
     name: 'checkpoint-ahead-of-the-log',
     traps: [38],
     file: 'src/replica/checkpoints/checkpointer.ts',

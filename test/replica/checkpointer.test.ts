@@ -130,6 +130,22 @@ test('on a full disk the batch is repeated, and unwritten rows have a limit', ()
   assert.is(bench.engine.get('y2')?.length, 100_000);
 });
 
+test('sweeping leaves room for entries while the store is slow, and goes on by itself', () => {
+  const bench = new Bench();
+  let steps = 0;
+  bench.machine.sweep = () => {
+    if (steps < 1000) bench.rows.delete(`y${numberKey(steps++)}`);
+    return steps < 1000;
+  };
+  // No checkpoint can be written.
+  bench.persisted = base.index;
+  for (let i = 0; i < 5; i++) bench.apply(1);
+  assert.ok(steps > 0 && bench.rows.unwrittenBytes < 50_000, `${bench.rows.unwrittenBytes} bytes`);
+  bench.persisted = Number.POSITIVE_INFINITY;
+  for (let i = 0; i < 30; i++) bench.apply(0);
+  assert.is(steps, 1000);
+});
+
 test('a checkpoint that lacks a chunk is damaged', () => {
   const bench = new Bench();
   bench.apply(10);

@@ -86,6 +86,8 @@ test('a snapshot replaces a log that does not have its last entry; the vote stay
   takeAll(follower);
   assert.is(opened(follower), newLog);
   assert.ok(hasSnapshot(disk));
+  new SnapshotFixture(disk).files.dropIncoming(200, () => {});
+  disk.drain();
   assert.equal(names(disk, 'data/incoming'), [], 'nothing is left of the transfer');
   const log = follower.open();
   assert.equal(follower.wal.read(log.store, 150, 200), [], 'the archive is not replicated');

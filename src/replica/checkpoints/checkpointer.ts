@@ -55,6 +55,10 @@ const retryMillis = 2000;
 /** Calls of `Machine.sweep` in one turn of the event loop, each of about a millisecond. */
 const sweepsPerTurn = 4;
 
+/** Sweeping may add this share of `unwrittenBytesMax` to a checkpoint. The rest belongs to entries,
+ * which would otherwise wait while the store removes rows. */
+const sweptShare = 1 / 8;
+
 export interface CheckpointerDeps {
   readonly clusterId: string;
   readonly machine: Machine;
@@ -80,6 +84,8 @@ export class Checkpointer {
   #index: Index;
   #logBytes = 0;
   #heapBytes = 0;
+  /** What sweeping has added to the changed rows since then. */
+  #sweptBytes = 0;
   /** When `#seenIndex` was first seen as the last applied entry. */
   #seenAt = 0;
   #seenIndex: Index = 0;
@@ -133,9 +139,11 @@ export class Checkpointer {
     this.#isSweeping = false;
     if (this.#stopped !== null || store.isDamaged || !isBetweenEntries()) return;
     for (let count = 0; count < sweepsPerTurn; count++) {
-      // The rest of a doubled limit belongs to entries.
-      if (machine.rows.unwrittenBytes >= this.#options.unwrittenBytesMax) return;
-      if (!machine.sweep()) return;
+      if (this.#sweptBytes >= sweptShare * this.#options.unwrittenBytesMax) return this.want();
+      const before = machine.rows.overlayBytes;
+      const hasMore = machine.sweep();
+      this.#sweptBytes += machine.rows.overlayBytes - before;
+      if (!hasMore) return;
     }
     this.#isSweeping = true;
     clock.afterTurn(() => this.#sweep());
@@ -162,6 +170,7 @@ export class Checkpointer {
     this.#phase = 'encoding';
     this.#index = machine.appliedIndex;
     this.#logBytes = 0;
+    this.#sweptBytes = 0;
     this.#isWanted = false;
     clock.afterTurn(() => this.#encode(checkpoint));
   }
