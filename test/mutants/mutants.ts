@@ -8,6 +8,7 @@ import { argumentMutants } from './argument-mutants.js';
 import { authMutants } from './auth-mutants.js';
 import { backupMutants } from './backup-mutants.js';
 import { bootstrapMutants } from './bootstrap-mutants.js';
+import { checkpointMutants } from './checkpoint-mutants.js';
 import { cleanerMutants } from './cleaner-mutants.js';
 import { cliMutants } from './cli-mutants.js';
 import { clockMutants } from './clock-mutants.js';
@@ -37,6 +38,7 @@ import { readerMutants } from './reader-mutants.js';
 import { replicaMutants } from './replica-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
 import { retentionMutants } from './retention-mutants.js';
+import { rowMutants } from './row-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
 import { storageMutants } from './storage-mutants.js';
@@ -81,6 +83,8 @@ export const mutants: readonly Mutant[] = [
   ...spaceMutants,
   ...retentionMutants,
   ...storeMutants,
+  ...checkpointMutants,
+  ...rowMutants,
   ...cliMutants,
   ...argumentMutants,
   ...processMutants,
