@@ -30,7 +30,8 @@ export interface StoreView extends RowReader {
   release(): void;
 }
 
-/** Changes of rows by ascending key, each key once. A value of null deletes the row. */
+/** Changes of rows by ascending key, each key once. A value of null deletes the row. They may be
+ * iterated more than once. */
 export type RowChanges = Iterable<readonly [key: string, value: Uint8Array | null]>;
 
 /** Why a write failed. `code` is the system's, such as ENOSPC or EIO, or DAMAGED. */

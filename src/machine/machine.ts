@@ -476,8 +476,8 @@ export class Machine {
     return { ...heapParts, batch: rows.takeBatch() };
   }
 
-  /** The memory of the changed rows that the store does not have yet. */
-  get rows(): Pick<Rows, 'overlayBytes' | 'unwrittenBytes'> {
+  /** The size of the changed rows that the store does not have yet. */
+  get rows(): Pick<Rows, `${'overlay' | 'unwritten'}${'Bytes' | 'Count'}`> {
     return this.#parts.rows;
   }
 

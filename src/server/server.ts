@@ -545,6 +545,7 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
     checkpoints: {
       logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
       unwrittenBytesMax: memory.logTail,
+      diskBytesMin: segmentBytes / 2,
     },
     transferBytesPerSecond: config.snapshotBytesPerSecond,
     versions: machineVersions,

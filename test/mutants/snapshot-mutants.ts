@@ -120,6 +120,15 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'after a large deletion, other clients wait for each checkpoint',
   },
   {
+    name: 'checkpoint-outgrows-the-disk',
+    traps: [],
+    file: 'src/replica/checkpoints/checkpointer.ts',
+    from: '(bytes + count * pageBytes) / diskBytesMax',
+    to: 'bytes / diskBytesMax',
+    killer: { file: 'replica/checkpointer.test.ts', test: 'few scattered rows' },
+    why: 'a checkpoint never fits, so not even a deletion frees the disk',
+  },
+  {
     name: 'checkpoint-ahead-of-the-log',
     traps: [38],
     file: 'src/replica/checkpoints/checkpointer.ts',

@@ -177,6 +177,30 @@ soak('a server whose disk is full of keys starts again, and deleting them frees 
   }
 });
 
+soak('small, scattered keys reach the quota before they fill the disk', async () => {
+  const servers = new Servers();
+  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '100m');
+  try {
+    await servers.start(await servers.place('small'));
+    const client = await servers.client();
+    const value = 'x'.repeat(400);
+    const putScattered = (number: number): Promise<unknown> => {
+      const keys = Array.from({ length: 200 }, (_, i) => ((200 * number + i) * 7919) % 1_000_003);
+      return client.txn({ do: keys.map((key) => ({ put: `${key % 2}/${key}`, value })) });
+    };
+    assert.is((await fill(client, [], putScattered)).code, 'STATE_FULL');
+    // Another program takes the rest.
+    const other = new Uint8Array(100 * mebibyte);
+    assert.throws(() => fs.writeFileSync(`${disk.folder}/other`, other), /ENOSPC/);
+    await client.delete({ prefix: '0/' });
+    for (let number = 0; number < 50; number++) await putScattered(number % 10);
+  } finally {
+    for (const server of servers.all) await server.kill();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
+
 test('a leader whose disk fills hands over, and catches up when it has space', async () => {
   const servers = new Servers([...noQuota, '--stabilisation', '300']);
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '70m');

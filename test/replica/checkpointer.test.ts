@@ -44,12 +44,13 @@ class Bench {
   readonly rows = new Rows(this.store);
   readonly machine = new Machine(base, MachineParts.of(base, this.rows));
   readonly clock = new HandClock();
+  freeBytes = 1e12;
   readonly shortages: (string | null)[] = [];
   /** The checkpoints behind which the log may be compacted. */
   readonly reported: number[] = [];
   persisted = Number.POSITIVE_INFINITY;
   readonly checkpointer = new Checkpointer(
-    { ...checkpointDefaults, entries: 10, unwrittenBytesMax: 100_000 },
+    { ...checkpointDefaults, entries: 10, unwrittenBytesMax: 100_000, diskBytesMin: 200_000 },
     {
       clusterId: 'cluster-1',
       machine: this.machine,
@@ -58,6 +59,7 @@ class Bench {
       wal: { reportShortage: (error) => this.shortages.push(error?.code ?? null) },
       clock: this.clock,
       log: new EventLog(),
+      diskSpace: () => ({ freeBytes: this.freeBytes }),
       isBetweenEntries: () => true,
       written: ({ index }) => this.reported.push(index - base.index),
       fatal: assert.unreachable,
@@ -141,6 +143,21 @@ test('on a full disk the batch is repeated, and unwritten rows have a limit', ()
   assert.equal(bench.shortages, ['ENOSPC', null]);
   assert.ok(bench.checkpointer.hasRoom);
   assert.is(bench.engine.get('y2')?.length, 100_000);
+});
+
+test('on a disk that is nearly full, few scattered rows make a checkpoint due', () => {
+  const bench = new Bench();
+  const change = (count: number): void => {
+    for (let i = 0; i < count; i++) bench.rows.put(`y${numberKey(i)}`, Uint8Array.of(1));
+  };
+  change(60);
+  assert.is(bench.apply(1), 0);
+  assert.ok(bench.checkpointer.hasRoom);
+  bench.freeBytes = 1_000_000;
+  assert.not(bench.checkpointer.hasRoom);
+  assert.is(bench.apply(0), 1);
+  change(30);
+  assert.is(bench.apply(1), 2);
 });
 
 test('sweeping leaves room for entries while the store is slow, and goes on by itself', () => {

@@ -82,4 +82,16 @@ onSmallDisk('a full disk changes nothing, and space comes back by itself', async
   }
 });
 
+onSmallDisk('a disk with space for two copies of the rows can rewrite them for ever', async () => {
+  const directory = newDirectory();
+  execFileSync(system.mount, ['-t', 'tmpfs', '-o', 'size=10m', 'small', directory]);
+  try {
+    const store = await openStore(directory);
+    for (let round = 0; round < 6; round++) await write(store, numbered('a', 15_000, 200));
+    await close(store);
+  } finally {
+    execFileSync(system.unmount, ['-l', directory]);
+  }
+});
+
 test.run();

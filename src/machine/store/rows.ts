@@ -75,6 +75,16 @@ export class Rows implements RowReader {
     return this.#overlayBytes + this.#batchBytes;
   }
 
+  /** The number of rows in `overlayBytes`. */
+  get overlayCount(): number {
+    return this.#overlay.size;
+  }
+
+  /** The number of rows in `unwrittenBytes`. */
+  get unwrittenCount(): number {
+    return this.#batches.reduce((count, batch) => count + batch.size, this.#overlay.size);
+  }
+
   get(key: string): Uint8Array | null {
     return this.#reader.get(key);
   }

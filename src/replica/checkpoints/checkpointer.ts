@@ -3,6 +3,9 @@
  * due when enough rows have changed, when a start would have too much log to apply, when the log
  * has been idle for a while, and at a stop. The heap parts are encoded one chunk in each turn.
  *
+ * The store writes each changed page anew, so scattered rows need far more space than their bytes,
+ * even to be deleted. On a disk that is nearly full, checkpoints are therefore small.
+ *
  * Invariants: a checkpoint is written only when its last entry is in this server's durable log. One
  * is in progress at a time, and none is dropped while the member runs: the next one builds on it.
  * Nothing is written after damage.
@@ -32,6 +35,9 @@ export interface CheckpointOptions {
   readonly idleMillis: number;
   /** The applier pauses while rows that the store lacks take this much memory, bytes. */
   readonly unwrittenBytesMax: number;
+  /** It also pauses while writing them may take a share of the free disk, but they may always take
+   * this much, bytes. Twice as much must fit into the log's reserve. */
+  readonly diskBytesMin: number;
 }
 
 /** With these, a start applies entries for about half a second at most. */
@@ -41,10 +47,18 @@ export const checkpointDefaults: CheckpointOptions = {
   overlayBytes: 8 * mebibyte,
   idleMillis: 10_000,
   unwrittenBytesMax: 16 * mebibyte,
+  diskBytesMin: 32 * mebibyte,
 };
 
 /** The overhead of an entry in the log, bytes. */
 const entryOverheadBytes = 32;
+
+/** In the worst case each changed row is on a page of its own, of this many bytes. */
+const pageBytes = 4096;
+
+/** The share of the free disk that unwritten rows may need. The store reuses the pages that they
+ * replace only two checkpoints later. */
+const diskShare = 1 / 8;
 
 /** The heap parts may be this many times as long as the changes that make a checkpoint due. */
 const heapShare = 4;
@@ -55,8 +69,8 @@ const retryMillis = 2000;
 /** Calls of `Machine.sweep` in one turn of the event loop, each of about a millisecond. */
 const sweepsPerTurn = 4;
 
-/** Sweeping may add this share of `unwrittenBytesMax` to a checkpoint. The rest belongs to entries,
- * which would otherwise wait while the store removes rows. */
+/** Sweeping may add this share of the limit for unwritten rows to a checkpoint. The rest belongs to
+ * entries, which would otherwise wait while the store removes rows. */
 const sweptShare = 1 / 8;
 
 export interface CheckpointerDeps {
@@ -67,6 +81,8 @@ export interface CheckpointerDeps {
   readonly wal: Pick<LogStore, 'reportShortage'>;
   readonly clock: Clock;
   readonly log: Log;
+  /** The last known figure; null: unknown. @default unknown */
+  readonly diskSpace?: () => { readonly freeBytes: number } | null;
   /** False while the machine prepares a long command. */
   readonly isBetweenEntries: () => boolean;
   /** The store has a new checkpoint, so a paused applier may go on. */
@@ -84,8 +100,8 @@ export class Checkpointer {
   #index: Index;
   #logBytes = 0;
   #heapBytes = 0;
-  /** What sweeping has added to the changed rows since then. */
-  #sweptBytes = 0;
+  /** What sweeping has added to the changed rows since then, as a share of their limit. */
+  #swept = 0;
   /** When `#seenIndex` was first seen as the last applied entry. */
   #seenAt = 0;
   #seenIndex: Index = 0;
@@ -104,8 +120,8 @@ export class Checkpointer {
   /** Whether the machine may change more rows. On a full disk the limit is doubled: only commands
    * that free space are accepted then, and they must not wait for the store. */
   get hasRoom(): boolean {
-    const factor = this.#retryAt === null ? 1 : 2;
-    return this.#deps.machine.rows.unwrittenBytes < factor * this.#options.unwrittenBytesMax;
+    const { unwrittenBytes, unwrittenCount } = this.#deps.machine.rows;
+    return this.#shareOf(unwrittenBytes, unwrittenCount) < (this.#retryAt === null ? 1 : 2);
   }
 
   /** An entry was applied. */
@@ -139,25 +155,35 @@ export class Checkpointer {
     this.#isSweeping = false;
     if (this.#stopped !== null || store.isDamaged || !isBetweenEntries()) return;
     for (let count = 0; count < sweepsPerTurn; count++) {
-      if (this.#sweptBytes >= sweptShare * this.#options.unwrittenBytesMax) return this.want();
-      const before = machine.rows.overlayBytes;
+      if (this.#swept >= sweptShare) return this.want();
+      const { overlayBytes: bytes, overlayCount: rows } = machine.rows;
       const hasMore = machine.sweep();
-      this.#sweptBytes += machine.rows.overlayBytes - before;
+      const { overlayBytes, overlayCount } = machine.rows;
+      this.#swept += this.#shareOf(overlayBytes - bytes, overlayCount - rows);
       if (!hasMore) return;
     }
     this.#isSweeping = true;
     clock.afterTurn(() => this.#sweep());
   }
 
+  /** The share of the limit for unwritten rows that these take, in memory or on the disk. */
+  #shareOf(bytes: number, count: number): number {
+    const { unwrittenBytesMax, diskBytesMin } = this.#options;
+    const freeBytes = this.#deps.diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
+    const diskBytesMax = Math.max(diskBytesMin, diskShare * freeBytes);
+    return Math.max(bytes / unwrittenBytesMax, (bytes + count * pageBytes) / diskBytesMax);
+  }
+
   #isDue(): boolean {
     const { machine, clock } = this.#deps;
-    const { entries, logBytes, overlayBytes, idleMillis, unwrittenBytesMax } = this.#options;
+    const { entries, logBytes, overlayBytes, idleMillis } = this.#options;
     const { appliedIndex, rows } = machine;
     const now = clock.monotonicMillis();
     if (appliedIndex !== this.#seenIndex) [this.#seenIndex, this.#seenAt] = [appliedIndex, now];
     if (appliedIndex === this.#index && rows.overlayBytes === 0) return false;
     if (this.#isWanted) return true;
-    if (2 * rows.overlayBytes >= unwrittenBytesMax || now - this.#seenAt >= idleMillis) return true;
+    if (now - this.#seenAt >= idleMillis) return true;
+    if (this.#shareOf(rows.overlayBytes, rows.overlayCount) >= 1 / 2) return true;
     if ((rows.overlayBytes + this.#logBytes) * heapShare < this.#heapBytes) return false;
     const isLogLong = appliedIndex - this.#index >= entries || this.#logBytes >= logBytes;
     return isLogLong || rows.overlayBytes >= overlayBytes;
@@ -170,7 +196,7 @@ export class Checkpointer {
     this.#phase = 'encoding';
     this.#index = machine.appliedIndex;
     this.#logBytes = 0;
-    this.#sweptBytes = 0;
+    this.#swept = 0;
     this.#isWanted = false;
     clock.afterTurn(() => this.#encode(checkpoint));
   }

@@ -16,6 +16,7 @@ import type {
   StoreView,
   TakeRow,
 } from '../../base/store.js';
+import { isOutOfSpace } from '../disk/disk.js';
 import { addonPath } from './addon-path.js';
 import { encodeChunks } from './batch-chunks.js';
 import { LmdbFile, loadAddon } from './lmdb-file.js';
@@ -148,10 +149,20 @@ export class LmdbStore implements Store {
       // Outside the promise, so that what `done` throws is an ordinary exception.
       process.nextTick(done, error);
     };
-    this.#writing = this.#write(changes).then(
+    this.#writing = this.#writeMakingSpace(changes).then(
       () => finish(null),
       (error) => finish(storeError(error)),
     );
+  }
+
+  /** LMDB reuses the pages that a transaction has freed only two transactions later. */
+  async #writeMakingSpace(changes: RowChanges): Promise<void> {
+    try {
+      await this.#write(changes);
+    } catch (error) {
+      if (!isOutOfSpace(storeError(error))) throw error;
+      for (const batch of [[], [], changes]) await this.#write(batch);
+    }
   }
 
   async #write(changes: RowChanges): Promise<void> {
