@@ -119,7 +119,7 @@ test('a client that is gone holds nothing for long; what it left cannot be gone 
   assert.is(code(stage.ask(1, beginning)), 'NOT_FOUND');
 });
 
-test('a disk that becomes full ends the backups in progress, and a full one can be backed up', () => {
+test('a disk that becomes full ends its backups, and a full one can be backed up', () => {
   const stage = new Stage();
   stage.ask(1, null);
   stage.hasSpace = false;

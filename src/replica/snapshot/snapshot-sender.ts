@@ -164,8 +164,8 @@ export class SnapshotSender {
     this.#next();
   }
 
-  /** Makes the next frame in a turn of its own, if there is one and it may be sent. So all transfers
-   * that wait for the rate get a frame. */
+  /** Makes the next frame in a turn of its own, if there is one and it may be sent. So all
+   * transfers that wait for the rate get a frame. */
   #next(): void {
     const sending = this.#sending;
     if (this.#isOver || this.#isBusy || sending === null || sending.isEnded) return;

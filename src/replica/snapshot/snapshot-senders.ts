@@ -2,7 +2,7 @@
  * Sends snapshots to followers while this server leads. A transfer begins when the core requests
  * it; a few run at a time, and others wait. It ends when the core sees that the follower continues
  * from the snapshot. Failures are reported to the core after a pause, and it asks again. After
- * a broken link the follower's snapshot is kept for a while, so that the next transfer continues it.
+ * a broken link the follower's snapshot is kept for a while, and the next transfer continues it.
  *
  * Invariant: the core learns the result for each follower that it believes to be receiving a
  * snapshot, by itself or by `snapshotFailed`. Otherwise that follower would wait forever.

@@ -1,8 +1,9 @@
 /**
  * Checks files of a running server that are no longer written to: all segments but the newest, the
  * archive. Then it has the store checked. Most are not read for months, and disks lose data
- * silently. The scrubber reads small pieces at a limited rate, to not slow down the server. It finds
- * the files on disk alone and locks nothing. A file that disappears meanwhile was no longer needed.
+ * silently. The scrubber reads small pieces at a limited rate, to not slow down the server. It
+ * finds the files on disk alone and locks nothing. A file that disappears meanwhile was no longer
+ * needed.
  *
  * Invariant: a segment is read only when the next one has its header, which contains the end of
  * this one. From then on no byte of it changes.

@@ -14,7 +14,8 @@ import { join } from 'node:path';
 const crashesMax = 3;
 
 /** The starts on one store since it was last closed or found intact. How long a run lasts proves
- * nothing: the damaged page may be read only once an hour, and always before the scrub gets there. */
+ * nothing: the damaged page may be read only once an hour, and always before the scrub gets
+ * there. */
 export class StartCount {
   readonly #path: string;
 
