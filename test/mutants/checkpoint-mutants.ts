@@ -1,5 +1,5 @@
 /**
- * Mutants of checkpoints, of the installation of a snapshot, and of what a member does about a damaged store.
+ * Mutants of checkpoints, of the installation of a snapshot, and of the reaction to damage.
  */
 
 import type { Mutant } from './mutant.js';
@@ -52,8 +52,8 @@ export const checkpointMutants: readonly Mutant[] = [
     name: 'unwritten-rows-unlimited',
     traps: [],
     file: checkpointer,
-    from: 'factor * this.#options.unwrittenBytesMax',
-    to: 'factor * Infinity',
+    from: '< (this.#retryAt === null ? 1 : 2)',
+    to: '< Infinity',
     killer: { file: unit, test: 'unwritten rows have a limit' },
     why: 'a slow or full disk exhausts the memory',
   },
