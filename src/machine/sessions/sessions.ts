@@ -44,7 +44,7 @@ const sessionBytesMax = 8 * 1024 * 1024;
 export const repliesBytesMax = 64 * 1024 * 1024;
 
 /** A reply with more bytes of keys than this is a row of the store: each checkpoint encodes all
- * replies on the heap again. The lower limit applies while all replies take more than `busyFrom`. */
+ * replies on the heap again. The lower limit applies while all replies exceed `busyFrom`. */
 const heapReplyBytes = { max: 4096, busyMax: 256, busyFrom: 8 * 1024 * 1024 };
 
 /** A user with more than this share of either limit loses its own sessions first. */

@@ -1,5 +1,5 @@
 /**
- * ZooKeeper's nodes while its log is applied to them. They are rows below the tables of the machine,
+ * ZooKeeper's nodes while its log is applied to them. They are rows below the machine's tables,
  * so that they need not fit into memory.
  */
 
