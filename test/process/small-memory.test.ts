@@ -4,7 +4,7 @@
  * share the cluster, and build on each other.
  */
 
-// long: it takes about a minute
+// long: it takes two minutes of CPU time
 // runs alone: three servers work as fast as they can
 // time limit: 3000 s
 
