@@ -273,7 +273,9 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
 
   #putFault({ put, text }: PutStep): ErrorInfo | null {
     const { sequential, value, lease, prevKv } = put;
-    const old = this.#keys.get(text);
+    // Most puts do not depend on the key, and a transaction would read each of its keys twice.
+    const isPlain = sequential !== true && value !== null && lease !== null && !prevKv;
+    const old = isPlain ? null : this.#keys.get(text);
     if (sequential === true && old !== null) return numberTaken;
     if (old === null && (value === null || lease === null)) {
       return {

@@ -66,8 +66,13 @@ const heapShare = 4;
 /** How often a write is repeated on a full disk, milliseconds. */
 const retryMillis = 2000;
 
-/** Calls of `Machine.sweep` in one turn of the event loop, each of about a millisecond. */
-const sweepsPerTurn = 4;
+/** Calls of `Machine.sweep` in one turn of the event loop, and their time, milliseconds. */
+const sweepsPerTurn = 8;
+const sweepMillisMax = 2;
+
+/** Then sweeping rests this many times as long. It still keeps up with writes, which cost ten times
+ * as much as sweeping them. */
+const sweepRestFactor = 3;
 
 /** Sweeping may add this share of the limit for unwritten rows to a checkpoint. The rest belongs to
  * entries, which would otherwise wait while the store removes rows. */
@@ -108,6 +113,7 @@ export class Checkpointer {
   /** When a write that found no space is repeated; null: the last one found enough. */
   #retryAt: number | null = null;
   #isSweeping = false;
+  #sweepAt = 0;
   #isWanted = false;
   #stopped: (() => void) | null = null;
 
@@ -154,6 +160,9 @@ export class Checkpointer {
     const { machine, clock, store, isBetweenEntries } = this.#deps;
     this.#isSweeping = false;
     if (this.#stopped !== null || store.isDamaged || !isBetweenEntries()) return;
+    const begun = clock.monotonicMillis();
+    // The next tick polls again.
+    if (begun < this.#sweepAt) return;
     for (let count = 0; count < sweepsPerTurn; count++) {
       if (this.#swept >= sweptShare) return this.want();
       const { overlayBytes: bytes, overlayCount: rows } = machine.rows;
@@ -161,6 +170,9 @@ export class Checkpointer {
       const { overlayBytes, overlayCount } = machine.rows;
       this.#swept += this.#shareOf(overlayBytes - bytes, overlayCount - rows);
       if (!hasMore) return;
+      const millis = clock.monotonicMillis() - begun;
+      this.#sweepAt = begun + millis * (1 + sweepRestFactor);
+      if (millis >= sweepMillisMax) return;
     }
     this.#isSweeping = true;
     clock.afterTurn(() => this.#sweep());
