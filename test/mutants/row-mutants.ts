@@ -98,7 +98,7 @@ export const rowMutants: readonly Mutant[] = [
     file: 'src/server/memory-budget.ts',
     from: 'container > 0 && container < machine',
     to: 'false',
-    killer: { file: 'server/memory-budget.test.ts', test: 'gets a share of the memory' },
+    killer: { file: 'server/memory-budget.test.ts', test: 'the memory is the setting' },
     why: 'a server in a container is killed',
   },
   {

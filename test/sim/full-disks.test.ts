@@ -102,7 +102,7 @@ const plays: readonly [string, Play][] = [
   ['three of three, one after the other', { servers: 3, small: 3, step: 6000, late: 1 }],
   ['two of three', { servers: 3, small: 2, step: 0 }],
   ['three that copy on write', { servers: 3, small: 3, step: 0, isCopying: true }],
-  ['three of five', { servers: 5, small: 3, step: 750, late: 2 }],
+  ['three of five', { servers: 5, small: 3, step: 1500, late: 2 }],
 ];
 
 for (const [name, what] of plays) {
