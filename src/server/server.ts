@@ -16,6 +16,7 @@ import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
 import type { Membership } from '../raft/types.js';
 import { checkpointDefaults } from '../replica/checkpoints/checkpointer.js';
+import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import type { OpenedLog } from '../replica/data-folder.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
 import { backgroundClock, nodeClock } from '../transport/api/node-clock.js';
@@ -217,7 +218,7 @@ class RunningServer implements ServerRun {
     this.ended = new Promise((resolve) => {
       this.#end = resolve;
     });
-    const clock = nodeClock;
+    const clock = guardedClock(nodeClock, this.#log);
     const rng = new Rng(randomInt(2 ** 47));
     const signer = createSigner(folder.identity.privateKey);
     const gossipRng = new Rng(randomInt(2 ** 47));

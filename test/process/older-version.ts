@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'c6ae2582481c4e09b840b95054bf63f0986761a8';
+const pinnedCommit = 'b50fefe62181976848cd147950e05b536cbe9703';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 

@@ -11,7 +11,7 @@ import { numberKey } from '../../src/machine/store/tables.js';
 import type { CoreStatus } from '../../src/raft/status.js';
 import { checkpointHeader, restoreCheckpoint } from '../../src/replica/checkpoints/checkpoint.js';
 import { Checkpointer, checkpointDefaults } from '../../src/replica/checkpoints/checkpointer.js';
-import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
+import { GuardedStore, guardedClock } from '../../src/replica/checkpoints/guarded-store.js';
 import { machineSink } from '../../src/replica/consensus/restore.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
@@ -207,6 +207,20 @@ test('damage that a batch meets is reported, and the batch is not repeated', () 
   bench.clock.pass(2000);
   bench.apply(10);
   assert.equal([reasons, bench.engine.writes, bench.shortages], [['a broken link'], 1, []]);
+});
+
+test('a read in the background that meets damage is logged, and other errors are thrown', () => {
+  const { clock, store, engine } = new Bench();
+  const log = new EventLog();
+  const guarded = guardedClock(clock, log);
+  engine.isRotten = true;
+  guarded.afterTurn(() => store.get('k'));
+  guarded.after(5, () => store.get('k'));
+  clock.settle();
+  clock.pass(5);
+  assert.equal(log.events, Array(2).fill('a read of the store failed'));
+  guarded.afterTurn(() => assert.unreachable('a bug'));
+  assert.throws(() => clock.settle(), /a bug/);
 });
 
 test('a snapshot is loaded into a store in batches', () => {

@@ -11,7 +11,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
-import { newHash } from '../../src/server/folder/snapshots.js';
 import { storeScrub } from '../../src/server/folder/store-scrub.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { Scrubber } from '../../src/storage/offline/scrubber.js';
@@ -29,7 +28,7 @@ test('the scrubber finds a damaged row that nobody reads', async () => {
   const descriptor = fs.openSync(path, 'r+');
   fs.writeSync(descriptor, '7', fs.readFileSync(path).indexOf('100;100;'));
   fs.closeSync(descriptor);
-  const deps = { disk: new NodeDisk(), checksum: crc32, newHash, clock: nodeClock };
+  const deps = { disk: new NodeDisk(), checksum: crc32, clock: nodeClock };
   const pace = { bytesPerSecond: 1e9, restMillis: 1 };
   const scrubber = new Scrubber(data, pace, {
     ...deps,

@@ -5,7 +5,9 @@
  * Invariant: after damage, and after `close`, no row is read any more.
  */
 
+import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
 import {
   type RowChanges,
   type RowSpan,
@@ -94,4 +96,30 @@ export class StoreClosedError extends QuorateError {
   constructor() {
     super('STOPPING', 'this server has closed its store: ask again, or ask another one');
   }
+}
+
+/** Handles an error that no caller has caught, if it comes from a store that is damaged or closed.
+ * The member is then being repaired or replaced. @returns false for any other error */
+export function handleStoreError(error: unknown, log: Log): boolean {
+  const isDamage = error instanceof StoreDamageError;
+  if (isDamage) log.error({ reason: error.message }, 'a read of the store failed');
+  return isDamage || error instanceof StoreClosedError;
+}
+
+/** A clock for work in the background that reads a store. Its errors end that work, and not the
+ * process, which may be a program that embeds the server. */
+export function guardedClock(clock: Clock, log: Log): Clock {
+  const guarded = (work: () => void) => (): void => {
+    try {
+      work();
+    } catch (error) {
+      if (!handleStoreError(error, log)) throw error;
+    }
+  };
+  return {
+    monotonicMillis: () => clock.monotonicMillis(),
+    wallMillis: () => clock.wallMillis(),
+    after: (delayMillis, work) => clock.after(delayMillis, guarded(work)),
+    afterTurn: (work) => clock.afterTurn(guarded(work)),
+  };
 }

@@ -8,8 +8,7 @@ import { writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import pino from 'pino';
 import type { Log, LogFields } from '../../base/log.js';
-import { StoreDamageError } from '../../base/store.js';
-import { StoreClosedError } from '../../replica/checkpoints/guarded-store.js';
+import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
 import { LogOutput } from './log-output.js';
 
 /** Level and format of a log. */
@@ -64,8 +63,7 @@ export function logProcessEvents(log: Log, fatal: (reason: string) => void): voi
   process.removeAllListeners('warning');
   process.on('warning', ({ name, message }) => log.warn({ type: name }, message));
   process.on('uncaughtException', (error: unknown) => {
-    // The member that owned that store is being repaired or replaced, and its clients are closed.
-    if (error instanceof StoreDamageError || error instanceof StoreClosedError) return;
+    if (handleStoreError(error, log)) return;
     fatal(error instanceof Error ? (error.stack ?? error.message) : String(error));
   });
 }
