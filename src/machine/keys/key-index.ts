@@ -53,6 +53,8 @@ export class KeyIndex {
   readonly #sectionSizeMax: number;
   readonly #writer = new ByteWriter(slabBytes, 256);
   #totals: KeyTotals = { count: 0, bytes: 0 };
+  /** No tombstone has a higher position, so later versions are read without their section. */
+  #lastTombstoneAt = 0;
 
   /** @param sectionSizeMax a larger section is split */
   constructor(rows: Rows, sectionSizeMax: number) {
@@ -70,12 +72,15 @@ export class KeyIndex {
   load(): void {
     const { count, bytes } = this.sections.load();
     this.#totals = { count, bytes };
+    for (const { tombstones } of this.sections.within({ from: '', end: null })) {
+      this.#lastTombstoneAt = Math.max(this.#lastTombstoneAt, tombstones.at(-1)?.position ?? 0);
+    }
   }
 
   /** The newest version of a key; null: it has no row. */
   find(key: ByteText): StoredVersion | null {
     const row = this.#rows.get(table.keys + key);
-    return row === null ? null : stored(this.sections.of(key), key, row);
+    return row === null ? null : this.#decode(key, row);
   }
 
   /** Passes the newest versions of a span to `take`, until it returns false. */
@@ -84,10 +89,7 @@ export class KeyIndex {
     direction: 'ascending' | 'descending',
     take: (newest: StoredVersion) => boolean,
   ): void {
-    this.#rows.scan(rowsOf(span), direction, (rowKey, row) => {
-      const key = rowKey.slice(1);
-      return take(stored(this.sections.of(key), key, row));
-    });
+    this.#rows.scan(rowsOf(span), direction, (key, row) => take(this.#decode(key.slice(1), row)));
   }
 
   /** The value of a version that is not compacted. Never write to it. */
@@ -155,6 +157,7 @@ export class KeyIndex {
 
   /** Adds a tombstone to a section. @param deleted the totals of the keys that it deletes */
   deleteIn(section: Section, tombstone: RangeTombstone, { count, bytes }: KeyTotals): void {
+    this.#lastTombstoneAt = tombstone.position;
     if (section.tombstones.at(-1) !== tombstone) {
       section.tombstones = [...section.tombstones, tombstone];
     }
@@ -178,6 +181,12 @@ export class KeyIndex {
   removeTombstone(section: Section): void {
     section.tombstones = section.tombstones.slice(1);
     this.#shrunk(section);
+  }
+
+  #decode(key: ByteText, row: Uint8Array): StoredVersion {
+    const version = decodeVersion(key, row);
+    const mayBeDeleted = isLive(version) && version.position < this.#lastTombstoneAt;
+    return { version, deletedAt: mayBeDeleted ? deletedBy(this.sections.of(key), version) : 0 };
   }
 
   #add(section: Section, { count, bytes }: KeyTotals, position: number): void {
@@ -236,11 +245,6 @@ export class KeyIndex {
     });
     return sums;
   }
-}
-
-function stored(section: Section, key: ByteText, row: Uint8Array): StoredVersion {
-  const version = decodeVersion(key, row);
-  return { version, deletedAt: isLive(version) ? deletedBy(section, version) : 0 };
 }
 
 function addTo(sums: KeyTotals & { size: number }, newest: StoredVersion): void {

@@ -15,8 +15,6 @@ const highMax = 0x1f_ffff;
 /** A reader over bytes start … end−1 of an array. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
-  /** Created when it is needed: it takes longer than reading a small row. */
-  #numbers: DataView | null = null;
   readonly #end: number;
   #at: number;
 
@@ -39,10 +37,11 @@ export class ByteReader {
     return this.#end - this.#at;
   }
 
-  get #view(): DataView {
+  /** Without a DataView: creating one takes longer than reading a small message. */
+  #int32At(at: number): number {
     const bytes = this.#bytes;
-    this.#numbers ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    return this.#numbers;
+    const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+    return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
   }
 
   /** See `ByteWriter.varint`. */
@@ -61,26 +60,28 @@ export class ByteReader {
   }
 
   u16(): number {
-    return this.#view.getUint16(this.#step(2), true);
+    return this.u8() | (this.u8() << 8);
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#step(4), true);
+    return this.#int32At(this.#step(4)) >>> 0;
   }
 
   /** @throws WireError for a number above 2⁵³−1: refused, never rounded. */
   u64(): number {
     const at = this.#step(8);
-    const high = this.#view.getUint32(at + 4, true);
+    const high = this.#int32At(at + 4) >>> 0;
     if (high > highMax) throw new WireError(`a number at byte ${at} is above 2^53 - 1`);
-    return high * two32 + this.#view.getUint32(at, true);
+    return high * two32 + (this.#int32At(at) >>> 0);
   }
 
   /** A signed number of 64 bits: a bigint only outside ±(2⁵³−1). */
   i64(): number | bigint {
     const at = this.#step(8);
-    const value = this.#view.getInt32(at + 4, true) * two32 + this.#view.getUint32(at, true);
-    return Number.isSafeInteger(value) ? value : this.#view.getBigInt64(at, true);
+    const high = this.#int32At(at + 4);
+    const low = this.#int32At(at) >>> 0;
+    const value = high * two32 + low;
+    return Number.isSafeInteger(value) ? value : (BigInt(high) << 32n) + BigInt(low);
   }
 
   /** The next `count` bytes as a view. */
