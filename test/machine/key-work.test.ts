@@ -61,4 +61,19 @@ test('a range counts the keys that its transaction has written', () => {
   assert.is(outcome(new Bench().apply({ ...op, tag: null })), refused);
 });
 
+test('a long key counts by its length, until it is deleted and in the past', () => {
+  const bench = new Bench();
+  const long = put('k'.repeat(1024 * 1024), '');
+  const run = (...ops: TxnOp['success']): string =>
+    outcome(bench.apply({ ...txn([], ops), tag: null }));
+  const counts = (count: number, revision = 0) =>
+    times(count, range('k..l', { countOnly: true, revision }));
+  assert.is(run(long, ...counts(10)), refused);
+  assert.is(run(long, put('k', '')), 'txn');
+  assert.equal([run(...counts(9)), run(...counts(10))], ['txn', refused]);
+  assert.is(run(...times(10, remove('k..l'))), refused);
+  assert.is(run(remove('k..l')), 'txn');
+  assert.equal([run(...counts(1000)), run(...counts(1000, 2))], ['txn', refused]);
+});
+
 test.run();

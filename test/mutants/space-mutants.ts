@@ -8,6 +8,15 @@ import type { Mutant } from './mutant.js';
 /** See the head of the file. */
 export const spaceMutants: readonly Mutant[] = [
   {
+    name: 'long-key-counts-as-short',
+    traps: [],
+    file: 'src/machine/keys/key-work.ts',
+    from: 'const kibWork = 10;',
+    to: 'const kibWork = 0;',
+    killer: { file: 'machine/key-work.test.ts', test: 'a long key counts' },
+    why: 'one transaction over a long key stops all servers for many minutes',
+  },
+  {
     name: 'full-state-takes-more',
     traps: [],
     file: 'src/replica/consensus/requests.ts',

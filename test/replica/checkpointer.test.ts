@@ -219,7 +219,9 @@ test('a read in the background that meets damage is logged, and other errors are
   clock.settle();
   clock.pass(5);
   assert.equal(log.events, Array(2).fill('a read of the store failed'));
-  guarded.afterTurn(() => assert.unreachable('a bug'));
+  guarded.afterTurn(() => {
+    throw new Error('a bug');
+  });
   assert.throws(() => clock.settle(), /a bug/);
 });
 

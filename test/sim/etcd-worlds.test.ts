@@ -23,8 +23,10 @@ import { World } from './world.js';
 const servers = 3;
 const seconds = 30;
 
+const worldsMax = 30;
+
 /** A mutant gets all worlds of the soak: which of them finds it changes with the code. */
-const worlds = sample(process.env['MUTANT'] === undefined ? 4 : 30, 30);
+const worlds = sample(process.env['MUTANT'] === undefined ? 4 : worldsMax, worldsMax);
 
 /** The faults of the worlds, in turn. */
 const mixes: readonly (readonly FaultClass[])[] = [
@@ -55,12 +57,6 @@ function play(seed: number): World {
 
 test('clients of etcd get what they are promised, while servers fail', async () => {
   const marks = new Marks();
-  for (let seed = 1; seed <= worlds; seed++) {
-    const world = await inMacroTask(() => play(seed)).catch((error: Error) => {
-      throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
-    });
-    marks.add(world.marks.entries());
-  }
   const wanted = [
     'etcd watch resumed',
     'etcd watch overtaken by a compaction',
@@ -73,6 +69,14 @@ test('clients of etcd get what they are promised, while servers fail', async () 
     'session command repeated',
     'lease expired',
   ] as const;
+  const isMissing = (): boolean => wanted.some((mark) => marks.count(mark) === 0);
+  // Which world has a rare event changes with the code.
+  for (let seed = 1; seed <= worlds || (isMissing() && seed <= worldsMax); seed++) {
+    const world = await inMacroTask(() => play(seed)).catch((error: Error) => {
+      throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
+    });
+    marks.add(world.marks.entries());
+  }
   for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
 });
 

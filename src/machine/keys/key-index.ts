@@ -21,6 +21,8 @@ import {
   deletedBy,
   KeySections,
   type KeyTotals,
+  keyKibOf,
+  type MeasuredKeys,
   type RangeTombstone,
   type Section,
   sizeOf,
@@ -100,15 +102,16 @@ export class KeyIndex {
   }
 
   /** The totals of the live keys of a span. */
-  measure(span: KeySpan): KeyTotals {
-    const totals = { count: 0, bytes: 0 };
+  measure(span: KeySpan): MeasuredKeys {
+    const totals = { count: 0, bytes: 0, keyKib: 0 };
     for (const section of this.sections.within(span)) {
       if (section.count === 0) continue;
       const part = overlap(span, section);
       const isWhole = part.from === section.from && part.end === section.end;
-      const { count, bytes } = isWhole ? section : this.#sum(part);
+      const { count, bytes, keyKib } = isWhole ? section : this.#sum(part);
       totals.count += count;
       totals.bytes += bytes;
+      totals.keyKib += keyKib;
     }
     return totals;
   }
@@ -134,7 +137,7 @@ export class KeyIndex {
     const bytes = (exists ? bytesOf(now) : 0) - (before === null ? 0 : bytesOf(before));
     if (count !== 0 || bytes !== 0 || previous === null) {
       const section = this.sections.of(key);
-      this.#add(section, { count, bytes }, position);
+      this.#add(section, { count, bytes, keyKib: count * keyKibOf(key) }, position);
       if (previous === null) section.size += sizeOf(key);
       if (this.#isToSplit(section)) this.#halve(section);
     }
@@ -156,12 +159,13 @@ export class KeyIndex {
   }
 
   /** Adds a tombstone to a section. @param deleted the totals of the keys that it deletes */
-  deleteIn(section: Section, tombstone: RangeTombstone, { count, bytes }: KeyTotals): void {
+  deleteIn(section: Section, tombstone: RangeTombstone, deleted: MeasuredKeys): void {
+    const { count, bytes, keyKib } = deleted;
     this.#lastTombstoneAt = tombstone.position;
     if (section.tombstones.at(-1) !== tombstone) {
       section.tombstones = [...section.tombstones, tombstone];
     }
-    this.#add(section, { count: -count, bytes: -bytes }, tombstone.position);
+    this.#add(section, { count: -count, bytes: -bytes, keyKib: -keyKib }, tombstone.position);
   }
 
   /** Removes the row of a deleted key. */
@@ -189,9 +193,10 @@ export class KeyIndex {
     return { version, deletedAt: mayBeDeleted ? deletedBy(this.sections.of(key), version) : 0 };
   }
 
-  #add(section: Section, { count, bytes }: KeyTotals, position: number): void {
+  #add(section: Section, { count, bytes, keyKib }: MeasuredKeys, position: number): void {
     section.count += count;
     section.bytes += bytes;
+    section.keyKib += keyKib;
     if (count < 0) section.deletedAt = position;
     this.#totals.count += count;
     this.#totals.bytes += bytes;
@@ -208,7 +213,7 @@ export class KeyIndex {
 
   /** Splits a section in the middle, unless it has only one row. */
   #halve(section: Section): void {
-    const lower = { count: 0, bytes: 0, size: 0 };
+    const lower = { count: 0, bytes: 0, keyKib: 0, size: 0 };
     let [last, next] = ['', ''];
     this.scan(section, 'ascending', (newest) => {
       [last, next] = [next, newest.version.key];
@@ -237,8 +242,8 @@ export class KeyIndex {
   }
 
   /** Reads the rows of a span. */
-  #sum(span: KeySpan): KeyTotals & { size: number } {
-    const sums = { count: 0, bytes: 0, size: 0 };
+  #sum(span: KeySpan): MeasuredKeys & { size: number } {
+    const sums = { count: 0, bytes: 0, keyKib: 0, size: 0 };
     this.scan(span, 'ascending', (newest) => {
       addTo(sums, newest);
       return true;
@@ -247,11 +252,12 @@ export class KeyIndex {
   }
 }
 
-function addTo(sums: KeyTotals & { size: number }, newest: StoredVersion): void {
+function addTo(sums: MeasuredKeys & { size: number }, newest: StoredVersion): void {
   sums.size += sizeOf(newest.version.key);
   if (liveOf(newest) === null) return;
   sums.count += 1;
   sums.bytes += bytesOf(newest.version);
+  sums.keyKib += keyKibOf(newest.version.key);
 }
 
 const allKeys = withPrefix(table.keys);

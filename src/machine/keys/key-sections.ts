@@ -20,6 +20,12 @@ export interface KeyTotals {
   bytes: number;
 }
 
+/** The totals by which the work to read some live keys is known. */
+export interface MeasuredKeys extends KeyTotals {
+  /** The sum of their `keyKibOf`. */
+  keyKib: number;
+}
+
 /** Estimated bytes of a key in the store, in addition to its name and value. */
 const keyCost = 64;
 
@@ -37,7 +43,7 @@ export interface RangeTombstone {
 }
 
 /** The totals are those of the section's live keys. */
-interface Summary extends KeyTotals {
+interface Summary extends MeasuredKeys {
   /** The work to read its rows, including those of deleted keys: the sum of their `sizeOf`. */
   size: number;
   /** The position of its last deletion. */
@@ -49,8 +55,8 @@ interface Summary extends KeyTotals {
 /** Neighbouring keys. */
 export type Section = SectionOf<Summary>;
 
-const sums = ['count', 'bytes', 'size'] as const;
-const empty: Summary = { count: 0, bytes: 0, size: 0, deletedAt: 0, tombstones: [] };
+const sums = ['count', 'bytes', 'keyKib', 'size'] as const;
+const empty: Summary = { count: 0, bytes: 0, keyKib: 0, size: 0, deletedAt: 0, tombstones: [] };
 const numbers = [...sums, 'deletedAt'] as const;
 
 const format: Format<Summary> = {
@@ -114,5 +120,10 @@ export function deletedBy(
 
 /** The work to read the row of a key, in rows of short keys. */
 export function sizeOf(key: ByteText): number {
-  return 1 + (key.length >>> 10);
+  return 1 + keyKibOf(key);
+}
+
+/** The length of a key in whole KiB. The store takes a step for each, so most keys have 0. */
+export function keyKibOf(key: { readonly length: number }): number {
+  return key.length >>> 10;
 }

@@ -19,7 +19,7 @@ import type { Rows } from '../store/rows.js';
 import { KeyHistory } from './key-history.js';
 import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
 import { KeyReader } from './key-reader.js';
-import { type KeyTotals, storedBytesOf } from './key-sections.js';
+import { type KeyTotals, keyKibOf, type MeasuredKeys, storedBytesOf } from './key-sections.js';
 import type { KeySpan } from './key-span.js';
 import { KeySweeper } from './key-sweeper.js';
 import {
@@ -95,7 +95,7 @@ export type KeyBook = Pick<
 interface LeaseDeletion {
   readonly lease: LeaseId;
   readonly position: number;
-  readonly parts: (KeyTotals & { readonly first: ByteText })[];
+  readonly parts: (MeasuredKeys & { readonly first: ByteText })[];
   last: ByteText;
 }
 
@@ -202,7 +202,7 @@ export class KeyValues {
   }
 
   /** The totals of the live keys of a span. It reads at most two sections. */
-  measure(span: KeySpan): KeyTotals {
+  measure(span: KeySpan): MeasuredKeys {
     return this.#index.measure(span);
   }
 
@@ -230,12 +230,12 @@ export class KeyValues {
 
   /** Deletes the keys of a span, in bounded time. @returns their number */
   deleteSpan(span: KeySpan): number {
-    const count = this.#deleteFew(this.reader.list(span));
-    if (count !== null) return count;
-    const totals = this.measure(span);
-    this.#index.deleteSpan(span, this.#pushDeletion({ span, lease: 0, ...totals }));
+    const few = this.#deleteFew(this.reader.list(span));
+    if (few !== null) return few;
+    const { count, bytes } = this.measure(span);
+    this.#index.deleteSpan(span, this.#pushDeletion({ span, lease: 0, count, bytes }));
     this.#parts.leases.detachedMany();
-    return totals.count;
+    return count;
   }
 
   /** Deletes the keys of a lease in a revision of their own, if it has any.
@@ -256,12 +256,13 @@ export class KeyValues {
     for (const leased of this.leaseKeys.of(lease)) {
       const { key } = leased;
       if (sectionEnd !== null && key >= sectionEnd) {
-        deletion.parts.push({ first: key, count: 0, bytes: 0 });
+        deletion.parts.push({ first: key, count: 0, bytes: 0, keyKib: 0 });
         sectionEnd = this.#index.sections.of(key).end;
       }
-      const part = deletion.parts.at(-1) as KeyTotals;
+      const part = deletion.parts.at(-1) as MeasuredKeys;
       part.count += 1;
       part.bytes += bytesOf(leased);
+      part.keyKib += keyKibOf(key);
       deletion.last = key;
       work += 1 + (key.length >>> 8);
       if (work < keysPerStep) continue;

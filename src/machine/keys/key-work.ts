@@ -6,14 +6,20 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { scannedKeysMax } from '../../base/limits.js';
+import { keyBytesMax, scannedKeysMax } from '../../base/limits.js';
 import { byteText } from '../commands/byte-text.js';
 import type { Compare, KeyRange, RangeOp, TxnOp } from '../commands/key-commands.js';
+import { keyKibOf } from './key-sections.js';
 import { spanOf } from './key-span.js';
 import type { KeyValues } from './key-values.js';
 
 /** To count or delete a range, at most about so many of its keys are read. */
 const keysAtEnds = 512;
+
+/** Each KiB of a long key takes as long as so many short keys. The ends of a range may have two of
+ * the longest. */
+const kibWork = 10;
+const kibAtEnds = 2 * keyKibOf({ length: keyBytesMax });
 
 /** Reading so many bytes takes as long as reading one short key. */
 const bytesPerKey = 2048;
@@ -25,7 +31,7 @@ const stepsMax = 100;
 
 /** Returns why a transaction is too much work, or null. Both of its branches count. */
 export function workFault(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
-  const work = { left: scannedKeysMax, writes: 0 };
+  const work = { left: scannedKeysMax, writes: 0, writtenKib: 0 };
   subtract(keys, txn, work);
   if (work.left >= 0) return null;
   const message = `the ranges of this transaction cover more than ${scannedKeysMax} keys: split it`;
@@ -36,6 +42,7 @@ export function workFault(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
 interface Work {
   left: number;
   writes: number;
+  writtenKib: number;
 }
 
 function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: Work): void {
@@ -43,9 +50,12 @@ function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: 
   for (const op of [...success, ...failure]) {
     if (work.left < 0) return;
     if (op.op === 'txn') subtract(keys, op, work);
-    else if (op.op === 'put' || op.op === 'add') work.writes += 1;
-    else if (op.op === 'deleteRange') work.left -= Math.min(keysIn(keys, op), keysAtEnds);
-    else if (op.op === 'range') work.left -= rangeWork(keys, op, work.writes);
+    else if (op.op === 'deleteRange') work.left -= endsWork(keys, op, { ...work, writes: 0 });
+    else if (op.op === 'range') work.left -= rangeWork(keys, op, work);
+    else if (op.op === 'put' || op.op === 'add') {
+      work.writes += 1;
+      work.writtenKib += keyKibOf(op.key);
+    }
   }
 }
 
@@ -55,15 +65,16 @@ function compareWork(keys: KeyValues, compare: Compare): number {
   return Math.floor((read?.valueBytes ?? 0) / bytesPerKey);
 }
 
-function rangeWork(keys: KeyValues, op: RangeOp, writes: number): number {
+function rangeWork(keys: KeyValues, op: RangeOp, work: Work): number {
   const changes = changesSince(keys, op);
   if (op.end === null) {
     const position = keys.history.end - changes;
     const isOld = changes > 0 && keys.reader.isWrittenSince(byteText(op.key), position);
     return isOld ? Math.min(changes, stepsMax) * stepWork : 0;
   }
-  if (scansAll(op)) return scanWork(keys, op) + changes + writes;
-  return Math.min(keysIn(keys, op) + writes, keysAtEnds);
+  if (!scansAll(op)) return endsWork(keys, op, work);
+  const past = changes === 0 ? 0 : changes + Math.floor(bytesSince(keys, op) / bytesPerKey);
+  return scanWork(keys, op) + past + work.writes + kibWork * work.writtenKib;
 }
 
 /** Other ranges end when their answer is full, and the size of all answers is limited. */
@@ -75,17 +86,24 @@ function scansAll(op: RangeOp): boolean {
 
 /** The work to read all keys of a range, with their values. */
 function scanWork(keys: KeyValues, range: KeyRange): number {
-  const { count, bytes } = keys.measure(spanOf(range));
-  return count + Math.floor(bytes / bytesPerKey);
+  const { count, bytes, keyKib } = keys.measure(spanOf(range));
+  return count + kibWork * keyKib + Math.floor(bytes / bytesPerKey);
 }
 
-/** The number of live keys in a range; 0 for a single key. */
-function keysIn(keys: KeyValues, range: KeyRange): number {
-  return range.end === null ? 0 : keys.measure(spanOf(range)).count;
+/** The work to count or delete a range; 0 for a single key. */
+function endsWork(keys: KeyValues, range: KeyRange, { writes, writtenKib }: Work): number {
+  if (range.end === null) return 0;
+  const { count, keyKib } = keys.measure(spanOf(range));
+  return Math.min(count + writes, keysAtEnds) + kibWork * Math.min(keyKib + writtenKib, kibAtEnds);
 }
 
 /** A range in the past also reads the keys that were deleted since, and later versions. */
 function changesSince({ history, compactedRevision }: KeyValues, { revision }: RangeOp): number {
   const readsHistory = revision !== 0 && revision >= compactedRevision;
   return readsHistory ? history.end - history.positionOf(revision + 1) : 0;
+}
+
+/** The size of those changes. It is all that shows whether the deleted keys were long. */
+function bytesSince({ history }: KeyValues, { revision }: RangeOp): number {
+  return history.cost - history.costBefore(revision + 1);
 }

@@ -50,23 +50,28 @@ interface Level {
   readonly prefix: string;
   /** The segment at which the scan begins in this node; null: it covers the whole node. */
   readonly start: string | null;
+  /** The same for the segment at which it ends. */
+  readonly stop: string | null;
   /** The level above, and the key of its branch that leads here. */
   readonly parent: Level | null;
   readonly branch: string;
 }
 
+/** The keys at which a scan begins and ends; null: at an end of the store. */
+type Bounds = readonly [first: string | null, last: string | null];
+
 /** See `RowReader.scan`. */
 export function scanRows(cursor: RecordCursor, span: RowSpan, isUp: boolean, take: TakeRow): void {
-  const bound = isUp ? span.from : span.end;
-  const first = segmentAt(bound, 0);
-  let level: Level = { node: rootNode, prefix: '', start: first, parent: null, branch: '' };
+  const bounds: Bounds = isUp ? [span.from, span.end] : [span.end, span.from];
+  const [start, stop] = [segmentAt(bounds[0], 0), segmentAt(bounds[1], 0)];
+  let level: Level = { node: rootNode, prefix: '', start, stop, parent: null, branch: '' };
   enter(cursor, level, isUp);
   for (;;) {
     if (cursor.key.startsWith(level.node)) {
       const segment = cursor.key.slice(level.node.length);
       if (segment.length === segmentLength) {
-        if (level.parent === null && isBranchBeyond(segment, span, isUp)) return;
-        level = levelBelow(level, cursor, bound);
+        if (isBranchBeyond(segment, level, isUp)) return;
+        level = levelBelow(level, cursor, bounds);
         enter(cursor, level, isUp);
         continue;
       }
@@ -82,12 +87,13 @@ export function scanRows(cursor: RecordCursor, span: RowSpan, isUp: boolean, tak
   }
 }
 
-/** The level to which the branch at the cursor leads. @param bound where the scan began */
-function levelBelow(parent: Level, cursor: RecordCursor, bound: string | null): Level {
+/** The level to which the branch at the cursor leads. */
+function levelBelow(parent: Level, cursor: RecordCursor, [first, last]: Bounds): Level {
   const segment = cursor.key.slice(parent.node.length);
   const prefix = parent.prefix + segment;
-  const start = segmentAt(segment === parent.start ? bound : null, prefix.length);
-  return { node: childNode(cursor), prefix, start, parent, branch: cursor.key };
+  const start = segmentAt(segment === parent.start ? first : null, prefix.length);
+  const stop = segmentAt(segment === parent.stop ? last : null, prefix.length);
+  return { node: childNode(cursor), prefix, start, stop, parent, branch: cursor.key };
 }
 
 /** Moves to the first record of a node that a scan visits, or out of the node if there is none. */
@@ -106,7 +112,7 @@ function isBeyond(key: string, { from, end }: RowSpan, isUp: boolean): boolean {
   return isUp ? end !== null && key >= end : key < from;
 }
 
-/** Whether it ends before all keys that begin with this segment. That saves the way down to one. */
-function isBranchBeyond(segment: string, span: RowSpan, isUp: boolean): boolean {
-  return isBeyond(segment, span, isUp) && (isUp || !span.from.startsWith(segment));
+/** Whether it ends before all keys of a branch. That saves the way down to a long one. */
+function isBranchBeyond(segment: string, { stop }: Level, isUp: boolean): boolean {
+  return stop !== null && (isUp ? segment > stop : segment < stop);
 }

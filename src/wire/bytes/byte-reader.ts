@@ -60,7 +60,8 @@ export class ByteReader {
   }
 
   u16(): number {
-    return this.u8() | (this.u8() << 8);
+    const at = this.#step(2);
+    return (this.#bytes[at] as number) | ((this.#bytes[at + 1] as number) << 8);
   }
 
   u32(): number {
