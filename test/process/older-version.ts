@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'b50fefe62181976848cd147950e05b536cbe9703';
+const pinnedCommit = 'c3856cb51505669e731ed62f90adca0b0bcd778e';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 

@@ -107,10 +107,14 @@ test('a cluster of the older version is upgraded under load, and loses nothing',
       await useOtherProtocols(at === 2 ? a : c, server, at + 1);
     }
     const { commitIndex } = await operator.status();
+    // The leader rests twenty times as long as a check took, which is seconds on a busy machine.
+    const checkMillis = 120_000;
     for (const { name } of servers.all) {
-      await servers.until(`${name} has the state of the others`, ({ self, machine }) => {
-        return self.name === name && (machine?.alikeAt ?? 0) > commitIndex;
-      });
+      await servers.until(
+        `${name} has the state of the others`,
+        ({ self, machine }) => self.name === name && (machine?.alikeAt ?? 0) > commitIndex,
+        checkMillis,
+      );
     }
     const count = await load.end();
     assert.is(lock.signal.aborted, false);

@@ -136,7 +136,13 @@ test('crashes are forgotten after a scrub that finds nothing', async () => {
 test('a crash of the verifier counts as damage', async () => {
   const directory = await damaged((file, now) => file.writeUInt32LE(10_000_000, now - 9));
   const store = await openStore(directory);
-  assert.match((await store.scrub())?.message ?? '', /damaged.*SIG(BUS|SEGV)/);
+  // In one process of six, other memory happens to follow the map, and the read does not crash.
+  let message = '';
+  for (let tries = 0; tries < 20 && !message.includes('SIG'); tries++) {
+    message = (await store.scrub())?.message ?? '';
+    assert.match(message, 'damaged');
+  }
+  assert.match(message, /SIG(BUS|SEGV)/);
   await close(store);
 });
 

@@ -217,7 +217,7 @@ class Verification implements CheckListener {
   #badSnapshot(file: string, { code, message }: DiskError): void {
     const type = code === 'NOT_ADMITTED' ? 'remark' : 'damage';
     const reason = message.replace(`${file}: `, '');
-    const todo = 'delete that file: a start skips it, and a newer one replaces it';
+    const todo = 'delete that file: a server needs it only if it has no store';
     this.found({ type, file, offset: null, entries: null, reason, todo });
   }
 
@@ -276,7 +276,9 @@ function validateOf(
   const { newest: newestVersion } = machineVersions;
   return (header) => {
     const clusterId = place?.clusterId ?? header.clusterId;
-    return misfit(header, { clusterId, recovered, newestVersion });
+    const fault = misfit(header, { clusterId, recovered, newestVersion });
+    const isBase = header.base.index === base.index;
+    return fault ?? (isBase ? null : `the log begins at entry ${base.index}`);
   };
 }
 
