@@ -181,7 +181,8 @@ soak('small, scattered keys reach the quota before they fill the disk', async ()
   const servers = new Servers();
   const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '100m');
   try {
-    await servers.start(await servers.place('small'));
+    const server = await servers.place('small');
+    await servers.start(server);
     const client = await servers.client();
     const value = 'x'.repeat(400);
     const putScattered = (number: number): Promise<unknown> => {
@@ -192,7 +193,9 @@ soak('small, scattered keys reach the quota before they fill the disk', async ()
     // Another program takes the rest.
     const other = new Uint8Array(100 * mebibyte);
     assert.throws(() => fs.writeFileSync(`${disk.folder}/other`, other), /ENOSPC/);
+    const from = server.lines.length;
     await client.delete({ prefix: '0/' });
+    await server.says('the data is far from its limit again', { from });
     for (let number = 0; number < 50; number++) await putScattered(number % 10);
   } finally {
     for (const server of servers.all) await server.kill();
