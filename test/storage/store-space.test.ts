@@ -51,6 +51,14 @@ test('copies and scrubs keep up with batches, and views keep their file', async 
   assert.equal(await verifyStore(directory), null);
 });
 
+test('rows that follow all others fill their pages', async () => {
+  const store = await openStore(newDirectory());
+  await write(store, numbered('a', 3000, 1000));
+  // Three fit into a page.
+  assert.ok(store.sizes.usedBytes < 1050 * 4096, `${store.sizes.usedBytes} bytes`);
+  await close(store);
+});
+
 const onSmallDisk = testWith(root, namespaces('--mount'));
 
 onSmallDisk('a full disk changes nothing, and space comes back by itself', async () => {

@@ -17,8 +17,9 @@ export const table = {
   historyIndex: 'i',
   /** The keys of each lease. */
   leaseKeys: 'l',
-  /** Long values of keys. */
-  values: 'v',
+  /** Long values of keys. New ones are appended, and LMDB fills its pages only when rows come after
+   * all others. So this table is the last. */
+  values: '~',
   /** The indexes of streams, the open records of groups, and delays. */
   streams: 'x',
   /** The nodes of ZooKeeper's tree. */

@@ -24,7 +24,7 @@ const flag = { noDirectory: 0x4000, noSync: 0x1_0000, readOnly: 0x2_0000, noLock
 
 /** Flags of the addon's cursors (cursor.cpp), and its instructions (writer.cpp). */
 const position = { withValue: 0x100, reverse: 0x400, exclusive: 0x1_0000 };
-const instruction = { put: 15, remove: 13, failed: 0x400_0000 };
+const instruction = { put: 15, append: 0x2_000f, remove: 13, failed: 0x400_0000 };
 
 /** Errors of LMDB that are no sign of damage. All its others are. */
 const lmdbErrors = new Map([
@@ -173,6 +173,7 @@ export class LmdbFile {
         number: environment.getWriteTxnId(),
         cursor,
         put: (key, value) => writeWith(instruction.put, key, value),
+        append: (key, value) => writeWith(instruction.append, key, value),
         remove: (key) => writeWith(instruction.remove, key, null),
       });
     } catch (error) {
@@ -217,6 +218,8 @@ export interface RawWriter {
   readonly number: number;
   readonly cursor: RawCursor;
   put(key: string, value: Uint8Array): void;
+  /** The key must follow all others. Unlike `put`, it leaves full pages behind (MDB_APPEND). */
+  append(key: string, value: Uint8Array): void;
   /** The key must exist. */
   remove(key: string): void;
 }

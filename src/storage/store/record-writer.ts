@@ -19,7 +19,7 @@ import { addTo, encodeTotals, readTotals, type Totals } from './record-totals.js
 /** Is told of each changed record, and by how much it changed the tally. null: it was removed. */
 export type OnChange = (key: string, value: Uint8Array | null, count: number, sum: number) => void;
 
-type RecordFields = Pick<RecordCursor, 'key' | 'checksum' | 'kind' | 'payload'>;
+type RecordFields = Pick<RecordCursor, 'checksum' | 'kind' | 'payload'>;
 
 const encoded = new Uint8Array(headerBytes + payloadBytesMax);
 const header = new DataView(encoded.buffer);
@@ -30,7 +30,7 @@ export function initializeRecords(file: LmdbFile): void {
     const payload = encodeTotals({ count: 0, sum: 0, nextNode: 0, transaction: raw.number });
     const [hash, kind] = [keyHash(totalsKey), recordKind.value];
     const checksum = checksumOf(hash, kind, payload);
-    putRecord(raw, { key: totalsKey, checksum, kind, payload }, hash);
+    raw.put(totalsKey, encodeRecord({ checksum, kind, payload }, hash));
   });
 }
 
@@ -75,11 +75,13 @@ export class RecordWriter {
       raw.remove(longValuePrefix + key);
     }
     const checksum = checksumOf(hash, kind, payload);
-    putRecord(raw, { key, checksum, kind, payload }, cursor.link);
+    const record = encodeRecord({ checksum, kind, payload }, cursor.link);
+    if (!exists && cursor.key === totalsKey) raw.append(key, record);
+    else raw.put(key, record);
     if (exists) {
       this.#changed(key, value, 0, checksum - cursor.checksum);
     } else {
-      putRecord(raw, cursor, hash);
+      raw.put(cursor.key, encodeRecord(cursor, hash));
       this.#changed(key, value, 1, checksum);
     }
   }
@@ -90,7 +92,7 @@ export class RecordWriter {
     if (!cursor.seek(key)) return;
     const { checksum, link, kind } = cursor;
     cursor.next();
-    putRecord(raw, cursor, link);
+    raw.put(cursor.key, encodeRecord(cursor, link));
     raw.remove(key);
     if (kind === recordKind.longValue) raw.remove(longValuePrefix + key);
     this.#changed(key, null, -1, -checksum);
@@ -102,10 +104,11 @@ export class RecordWriter {
   }
 }
 
-function putRecord(raw: RawWriter, record: RecordFields, link: number): void {
+/** The result is valid until the next call. */
+function encodeRecord(record: RecordFields, link: number): Uint8Array {
   header.setInt32(0, record.checksum, true);
   header.setInt32(4, link, true);
   header.setUint8(8, record.kind);
   encoded.set(record.payload, headerBytes);
-  raw.put(record.key, encoded.subarray(0, headerBytes + record.payload.length));
+  return encoded.subarray(0, headerBytes + record.payload.length);
 }
