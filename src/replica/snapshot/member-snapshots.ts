@@ -161,6 +161,8 @@ export class MemberSnapshots {
 
   ticked(): void {
     this.checkpointer.poll();
+    // The room for rows also grows with the free disk, and after a write that found it full.
+    this.#deps.applier.wake();
     this.#compactor?.ticked();
     this.snapshotSenders.ticked();
     this.backups.ticked();
