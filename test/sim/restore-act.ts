@@ -30,8 +30,10 @@ import type { World } from './world.js';
 /** The stream that is followed. No other client uses it. */
 const stream = 'restored';
 
-/** Timeout of these clients' requests, and of their wait for the cluster, milliseconds. */
-const timeoutMillis = 3000;
+/** Timeout of these clients' requests, and of their wait for the cluster, milliseconds. It must
+ * outlast the 2 s without a cluster and a pause between dials: if an unknown cluster answers at an
+ * old address meanwhile, a client rightly gives up. */
+const timeoutMillis = 4000;
 
 /** Time for all clients to notice the restore, milliseconds. Pauses between dials grow to 5 s. */
 const settledMillis = timeoutMillis + 8000;
@@ -202,7 +204,10 @@ export class RestoreAct {
       demand(!given.includes('new'), say(`then ended with ${error.code}`));
       if (texts === null) return;
       const { expected = 0 } = error.hints;
-      demand(error.code === 'TRIMMED' && expected === kept + 1, say(`${error.code} ${expected}`));
+      demand(
+        error.code === 'TRIMMED' && expected === kept + 1,
+        say(`${error.code} ${expected}: ${error.message}`),
+      );
       return marks.hit('follow ended by a restore');
     }
     demand(texts !== null, say('it waits in silence'));
