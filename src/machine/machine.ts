@@ -205,7 +205,8 @@ export class Machine {
    * nothing of them. The caller may skip them, or must run all and then apply this command. */
   prepare(command: Command): Iterator<void> | null {
     const part: StatePart = this.#parts[kindOf.command[command.op]];
-    return part.prepare?.(command as never, () => this.#isAdmitted(command)) ?? null;
+    const steps = part.prepare?.(command as never, () => this.#isAdmitted(command));
+    return steps ?? this.#parts.store.splitSparse();
   }
 
   /** Applies a configuration entry. @throws AssertionError as `apply` does. */

@@ -46,6 +46,16 @@ function rowsLeft(store: Store): number {
   return store.disk.size;
 }
 
+test('a large deletion stores none of the bounds that its client gave', () => {
+  const store = filled(2000);
+  const { keys } = store;
+  const [position, heapBytes] = [keys.history.end, keys.heapBytes];
+  keys.deleteSpan({ from: 'a'.repeat(mebibyte), end: 'z'.repeat(mebibyte) });
+  const entry = keys.history.entryAt(position);
+  assert.ok(keys.heapBytes < heapBytes + 1000);
+  assert.equal('span' in entry && entry.span, { from: 'key 0', end: 'key 999\0' });
+});
+
 const deletions: Readonly<Record<string, (store: Store) => number>> = {
   'a range': ({ keys }) => keys.deleteSpan({ from: 'key 1', end: 'key 5' }),
   'a lease': ({ keys }) => keys.deleteLeaseKeys(1).count,

@@ -5,6 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TxnOp } from '../../src/machine/commands/key-commands.js';
+import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, outcome } from './fixtures.js';
 import { compare, put, range, remove, txn } from './key-ops.js';
 
@@ -29,6 +30,9 @@ const cases: readonly (readonly [string, TxnOp, string])[] = [
   ['ranges that end at their limit', txn([], times(195, range('k..l', { limit: 1 }))), 'txn'],
   ['too many to count', txn([], times(196, range('k..l', { limit: 1 }))), refused],
   ['too many deletions', txn([], times(196, remove('k..l'))), refused],
+  ['empty ranges', txn([], times(1562, range('x..y'))), 'txn'],
+  ['too many empty ranges', txn([], times(1563, range('x..y'))), refused],
+  ['too many empty comparisons', txn(times(1563, compare('x..y', 'mod', '>', 0)), []), refused],
 ];
 
 for (const [name, op, expected] of cases) {
@@ -74,6 +78,35 @@ test('a long key counts by its length, until it is deleted and in the past', () 
   assert.is(run(...times(10, remove('k..l'))), refused);
   assert.is(run(remove('k..l')), 'txn');
   assert.equal([run(...counts(1000)), run(...counts(1000, 2))], ['txn', refused]);
+});
+
+test('puts that keep their values copy no more than a command may contain', () => {
+  const bench = new Bench();
+  const names = ['a', 'b', 'c', 'd', 'e'];
+  for (const name of names) bench.put(name, 'v'.repeat(1024 * 1024));
+  const keep = (count: number): string => {
+    const puts = names.slice(0, count).map((name) => put(name, null));
+    return outcome(bench.apply({ ...txn([], puts), tag: null }));
+  };
+  assert.equal([keep(5), bench.machine.revision, keep(4)], ['TOO_LARGE', 6, 'txn']);
+  const together = encodeCommand({ op: 'putEach', tag: null, puts: [put('a', null)] });
+  assert.throws(() => decodeCommand(together), /keeps the previous value/);
+});
+
+test('the keys that the end of a lease leaves are read without the rows between them', () => {
+  const bench = new Bench();
+  const granted = bench.apply({ op: 'grantLease', tag: null, lease: 7, ttlMillis: 60_000 });
+  assert.is.not(granted.kind, 'refused');
+  const puts = Array.from({ length: 10_000 }, (_, n) => {
+    return put(`k${10_000 + n}`, '', { lease: n % 250 === 0 ? 0 : 7 });
+  });
+  bench.apply({ ...txn([], puts), tag: null });
+  bench.apply({ op: 'revokeLease', tag: null, lease: 7 });
+  const steps = bench.machine.prepare({ ...txn([all], []), tag: null });
+  while (steps?.next().done === false);
+  const rows = [...bench.machine.keyChanges.reader.list({ from: 'k', end: 'l' })];
+  assert.is(rows.filter((row) => row !== null).length, 40);
+  assert.ok(rows.length <= 40 * 33, `${rows.length} rows`);
 });
 
 test.run();

@@ -99,7 +99,7 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     op: fc.constant('putEach' as const),
     tag,
     puts: fc.array(
-      put.map((op) => ({ ...op, prevKv: false })),
+      put.map((op) => ({ ...op, value: op.value ?? op.key, prevKv: false })),
       { maxLength: 3 },
     ),
   }),

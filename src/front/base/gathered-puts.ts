@@ -70,8 +70,8 @@ export class GatheredPuts {
 }
 
 function isSmallPut(order: Order): order is PutOp {
-  if (order.op !== 'put' || order.prevKv) return false;
-  return order.key.length + (order.value?.length ?? 0) <= putBytesMax;
+  if (order.op !== 'put' || order.prevKv || order.value === null) return false;
+  return order.key.length + order.value.length <= putBytesMax;
 }
 
 /** Turns a refusal by the machine into an error. */

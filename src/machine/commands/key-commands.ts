@@ -216,7 +216,8 @@ export const putsTogetherMax = 128;
 
 /**
  * Puts that only share a log entry. Each has its own revision, and succeeds or fails by itself.
- * None may ask for the previous value, so the reply is small. Reply: `putEach`.
+ * None may keep or ask for the previous value, so the work and the reply are small. Reply:
+ * `putEach`.
  */
 export interface PutEach {
   readonly op: 'putEach';

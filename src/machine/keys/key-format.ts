@@ -294,6 +294,7 @@ const putOfMany: Format<PutOp> = {
   read: (reader) => {
     const op = put.read(reader) as Omit<PutOp, 'op'> & { op: 'put' };
     if (op.prevKv) throw new WireError('one of several puts asks for the previous value');
+    if (op.value === null) throw new WireError('one of several puts keeps the previous value');
     op.op = 'put';
     return op;
   },

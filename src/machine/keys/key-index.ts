@@ -57,6 +57,8 @@ export class KeyIndex {
   #totals: KeyTotals = { count: 0, bytes: 0 };
   /** No tombstone has a higher position, so later versions are read without their section. */
   #lastTombstoneAt = 0;
+  /** The first keys of the sections that `splitSparse` has to look at. */
+  readonly #sparse: ByteText[] = [];
 
   /** @param sectionSizeMax a larger section is split */
   constructor(rows: Rows, sectionSizeMax: number) {
@@ -74,7 +76,9 @@ export class KeyIndex {
   load(): void {
     const { count, bytes } = this.sections.load();
     this.#totals = { count, bytes };
-    for (const { tombstones } of this.sections.within({ from: '', end: null })) {
+    for (const section of this.sections.within({ from: '', end: null })) {
+      const { from, tombstones } = section;
+      if (tombstones.length > 0 && this.#isToSplit(section)) this.#sparse.push(from);
       this.#lastTombstoneAt = Math.max(this.#lastTombstoneAt, tombstones.at(-1)?.position ?? 0);
     }
   }
@@ -166,6 +170,13 @@ export class KeyIndex {
       section.tombstones = [...section.tombstones, tombstone];
     }
     this.#add(section, { count: -count, bytes: -bytes, keyKib: -keyKib }, tombstone.position);
+    if (this.#isToSplit(section)) this.#sparse.push(section.from);
+  }
+
+  /** Steps that split the sections in which the end of a lease has left few keys. Until then, a
+   * reader of these keys reads all rows between them. null: there is no such section. */
+  splitSparse(): Iterator<void> | null {
+    return this.#sparse.length === 0 ? null : this.#splitSparse();
   }
 
   /** Removes the row of a deleted key. */
@@ -209,6 +220,17 @@ export class KeyIndex {
     const others = size - count;
     const isSparse = count > 0 && others >= Math.max(count, this.#sectionSizeMax / sparseShare);
     return isSparse || size > this.#sectionSizeMax;
+  }
+
+  *#splitSparse(): Generator<void> {
+    for (let key = this.#sparse.pop(); key !== undefined; key = this.#sparse.pop()) {
+      const section = this.sections.of(key);
+      if (!this.#isToSplit(section)) continue;
+      const { from, end } = section;
+      this.#halve(section);
+      if (section.end !== end) this.#sparse.push(from, section.end as ByteText);
+      yield;
+    }
   }
 
   /** Splits a section in the middle, unless it has only one row. */

@@ -8,7 +8,13 @@
 import { assert, unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
-import { counterMax, keyAnswerBytesMax, leasesMax, revisionSkippedMax } from '../../base/limits.js';
+import {
+  commandBytesMax,
+  counterMax,
+  keyAnswerBytesMax,
+  leasesMax,
+  revisionSkippedMax,
+} from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
 import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
@@ -88,6 +94,8 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   readonly #parts: TransactionParts;
   /** Bytes that remain for the answer of the current command. */
   #answerBytesLeft = 0;
+  /** Bytes that its puts without a value may still copy from the previous versions. */
+  #copiedBytesLeft = 0;
   /** Of the current command: its entry, how many leases it grants, the writes of keys that were
    * checked, the keys that its deletions return, its appends, and the results of those that `#run`
    * has not reached, the last one first. */
@@ -182,6 +190,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     const appends = this.#appends;
     if (appends.length > 0) appends.length = 0;
     this.#answerBytesLeft = keyAnswerBytesMax;
+    this.#copiedBytesLeft = commandBytesMax;
     this.#newLeases = 0;
     // Of two errors of a single put, etcd reports that of the lease.
     const leaseFault = step.op === 'put' ? this.#leaseFault(step.put) : null;
@@ -285,6 +294,8 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     }
     const noLease = this.#leaseFault(put);
     if (noLease !== null) return noLease;
+    if (value === null) this.#copiedBytesLeft -= old?.valueBytes ?? 0;
+    if (this.#copiedBytesLeft < 0) return tooLargeCopies;
     if (prevKv && old !== null && !this.#reserve(old)) return tooLargeAnswer;
     return put.ttlMillis === undefined ? null : this.#newLeaseFault();
   }
@@ -441,6 +452,11 @@ function numberIn(version: KeyVersion): number {
 const numberTaken: ErrorInfo = {
   code: 'CONFLICT',
   message: 'the next sequential key already exists: nothing was written',
+};
+
+const tooLargeCopies: ErrorInfo = {
+  code: 'TOO_LARGE',
+  message: `the values that these puts keep have more than ${commandBytesMax} bytes: split them`,
 };
 
 const tooLargeAnswer: ErrorInfo = {

@@ -229,9 +229,12 @@ export class KeyValues {
   }
 
   /** Deletes the keys of a span, in bounded time. @returns their number */
-  deleteSpan(span: KeySpan): number {
-    const few = this.#deleteFew(this.reader.list(span));
+  deleteSpan(asked: KeySpan): number {
+    const few = this.#deleteFew(this.reader.list(asked));
     if (few !== null) return few;
+    // The span is stored. The client's bounds may be far longer than any key, and count nowhere.
+    const [first, last] = [this.#outerKey(asked, 'ascending'), this.#outerKey(asked, 'descending')];
+    const span = { from: first, end: `${last}\0` };
     const { count, bytes } = this.measure(span);
     this.#index.deleteSpan(span, this.#pushDeletion({ span, lease: 0, count, bytes }));
     this.#parts.leases.detachedMany();
@@ -270,6 +273,11 @@ export class KeyValues {
       yield;
     }
     this.#prepared = deletion;
+  }
+
+  /** Steps after which the work of a command follows its live keys again; null: none is needed. */
+  splitSparse(): Iterator<void> | null {
+    return this.#index.splitSparse();
   }
 
   /** Ends a command. @returns its revision, or the current one if it has changed nothing. */
@@ -463,6 +471,14 @@ export class KeyValues {
     this.#deletedNameBytes = nameBytes;
     for (const key of few) this.delete(key);
     return few.length;
+  }
+
+  /** The first or last live key of a span that has one. */
+  #outerKey(span: KeySpan, direction: 'ascending' | 'descending'): ByteText {
+    for (const version of this.reader.list(span, Number.POSITIVE_INFINITY, direction)) {
+      if (version !== null) return version.key;
+    }
+    return span.from;
   }
 
   #deleteLarge(lease: LeaseId): number {

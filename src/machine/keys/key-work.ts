@@ -16,6 +16,9 @@ import type { KeyValues } from './key-values.js';
 /** To count or delete a range, at most about so many of its keys are read. */
 const keysAtEnds = 512;
 
+/** A range counts as at least so many keys: even an empty one may have rows of deleted keys. */
+const rangeWorkMin = 64;
+
 /** Each KiB of a long key takes as long as so many short keys. The ends of a range may have two of
  * the longest. */
 const kibWork = 10;
@@ -87,14 +90,15 @@ function scansAll(op: RangeOp): boolean {
 /** The work to read all keys of a range, with their values. */
 function scanWork(keys: KeyValues, range: KeyRange): number {
   const { count, bytes, keyKib } = keys.measure(spanOf(range));
-  return count + kibWork * keyKib + Math.floor(bytes / bytesPerKey);
+  return Math.max(count, rangeWorkMin) + kibWork * keyKib + Math.floor(bytes / bytesPerKey);
 }
 
 /** The work to count or delete a range; 0 for a single key. */
 function endsWork(keys: KeyValues, range: KeyRange, { writes, writtenKib }: Work): number {
   if (range.end === null) return 0;
   const { count, keyKib } = keys.measure(spanOf(range));
-  return Math.min(count + writes, keysAtEnds) + kibWork * Math.min(keyKib + writtenKib, kibAtEnds);
+  const read = Math.min(Math.max(count + writes, rangeWorkMin), keysAtEnds);
+  return read + kibWork * Math.min(keyKib + writtenKib, kibAtEnds);
 }
 
 /** A range in the past also reads the keys that were deleted since, and later versions. */
