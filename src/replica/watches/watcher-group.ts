@@ -33,6 +33,9 @@ const workBetweenLooks = 32;
 /** This many bytes to send count as much work as one message. */
 const bytesPerWork = 16 * 1024;
 
+/** So many watches are compared with a large deletion for the same work. */
+const watchesPerWork = 16;
+
 /** A time limit for work that must not block the event loop. */
 export class TimeSlice {
   readonly #clock: Clock;
@@ -149,6 +152,7 @@ export class WatcherGroup {
       // The keys of a large deletion are read only if a watch may want one.
       if (!('now' in entry) && entry.position === position && !this.#watches(entry.span)) {
         this.#looked += entry.count;
+        if (timeSlice.did(this.index.size / watchesPerWork)) return null;
         continue;
       }
       const { now } = 'now' in entry ? entry : reader.changeAt(position);
