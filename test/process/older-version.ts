@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'c3856cb51505669e731ed62f90adca0b0bcd778e';
+const pinnedCommit = '39a44d94ce0791fc4c1adf12d5917e8ee93c5c08';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
