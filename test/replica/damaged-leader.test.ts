@@ -156,7 +156,7 @@ test('a member hands over because of what the scrubbing of its files finds', () 
     place: { clusterId: 'c1' },
     machine: new Bench().machine,
     rows: new GuardedStore(new MemoryStore()),
-    applier: { isBetweenEntries: true },
+    applier: { isBetweenEntries: true, wake: () => {} },
     snapshots: { newest: { index: 0 } },
   } as unknown as MemberSnapshotsDeps;
   const options = { tickMillis: 100, snapshotEntries: 100, transferBytesPerSecond: 1 };
