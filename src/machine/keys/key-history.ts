@@ -19,7 +19,6 @@ import { type Rows, rowsIn } from '../store/rows.js';
 import { numberInKey, numberKey, table, withPrefix } from '../store/tables.js';
 import { liveOf, type StoredVersion } from './key-index.js';
 import type { KeyTotals } from './key-sections.js';
-import type { KeySpan } from './key-span.js';
 import { type KeyVersion, readVersion, writeVersion } from './key-version.js';
 import { RecentlyUsed } from './recently-used.js';
 
@@ -45,8 +44,8 @@ export interface LargeDeletion extends Readonly<KeyTotals> {
   readonly position: number;
   readonly modRevision: number;
   readonly subRevision: number;
-  /** It contains all deleted keys. */
-  readonly span: KeySpan;
+  /** From the first deleted key to just behind the last. */
+  readonly span: { readonly from: ByteText; readonly end: ByteText };
   /** Not 0: only the keys of this lease were deleted. */
   readonly lease: LeaseId;
 }
@@ -264,7 +263,7 @@ function costOf(entry: HistoryEntry): number {
 
 // ---- the format of a block: its entries, each after the number of its kind ----
 
-const entryKind = { firstVersion: 0, laterVersion: 1, deletion: 2, deletionToLastKey: 3 } as const;
+const entryKind = { firstVersion: 0, laterVersion: 1, deletion: 2 } as const;
 
 function writeEntry(writer: ByteWriter, entry: HistoryEntry): void {
   if (!('now' in entry)) return writeDeletion(writer, entry);
@@ -281,9 +280,9 @@ const deletionNumbers = ['position', 'modRevision', 'subRevision', 'count', 'byt
 
 function writeDeletion(writer: ByteWriter, deletion: LargeDeletion): void {
   const { from, end } = deletion.span;
-  writer.u8(end === null ? entryKind.deletionToLastKey : entryKind.deletion);
+  writer.u8(entryKind.deletion);
   writeKey(writer, from);
-  if (end !== null) writeKey(writer, end);
+  writeKey(writer, end);
   writer.i64(deletion.lease);
   for (const name of deletionNumbers) writer.varint(deletion[name]);
 }
@@ -303,8 +302,8 @@ function decodeBlock(row: Uint8Array, start: BlockStart): Block {
 function readEntry(reader: ByteReader): HistoryEntry {
   const kind = reader.u8();
   const key = readKey(reader);
-  if (kind >= entryKind.deletion) {
-    const span = { from: key, end: kind === entryKind.deletion ? readKey(reader) : null };
+  if (kind === entryKind.deletion) {
+    const span = { from: key, end: readKey(reader) };
     const lease = reader.i64();
     const numbers = Object.fromEntries(deletionNumbers.map((name) => [name, reader.varint()]));
     return { ...(numbers as Record<(typeof deletionNumbers)[number], number>), span, lease };

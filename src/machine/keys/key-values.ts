@@ -16,7 +16,7 @@ import { keyHistorySetting } from '../../base/limits.js';
 import type { ByteText } from '../commands/byte-text.js';
 import { type KeyRow, type RevisionGap, StateRowError } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
-import { KeyHistory } from './key-history.js';
+import { KeyHistory, type LargeDeletion } from './key-history.js';
 import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
 import { KeyReader } from './key-reader.js';
 import { type KeyTotals, keyKibOf, type MeasuredKeys, storedBytesOf } from './key-sections.js';
@@ -499,7 +499,7 @@ export class KeyValues {
   }
 
   /** Adds a large deletion to the history. @returns its position */
-  #pushDeletion(deleted: KeyTotals & { readonly span: KeySpan; readonly lease: LeaseId }): number {
+  #pushDeletion(deleted: Pick<LargeDeletion, 'span' | 'lease' | 'count' | 'bytes'>): number {
     this.beforeChange?.(null);
     const position = this.history.end;
     const numbers = { position, modRevision: this.#revision + 1, subRevision: this.#changes };
