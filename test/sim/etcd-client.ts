@@ -35,9 +35,12 @@ export interface UnaryPlan<R extends Fields> {
   readonly refusals?: readonly Refusal[];
   /** Its header only informs: it may be older than earlier ones. @default false */
   readonly mayLag?: boolean;
+  /** It is answered from the server's own state, which need only be as recent as what that server
+   * has shown before. @default false */
+  readonly isStale?: boolean;
   /** @default it has the deadline of the world's clients */
   readonly waitsForEver?: boolean;
-  /** @param since what was committed before the request */
+  /** @param since how recent the answer must be */
   done?(response: MessageOf<R>, revision: number, since: Since): void;
   failed?(failure: Failure, since: Since): void;
 }
@@ -85,7 +88,9 @@ export class EtcdClient {
     const { checkers, swarm } = this.world;
     const { address, channel } = this.#choose();
     const check = this.#headers.asked(address);
-    const since = { index: checkers.commits.commitMax, isStale: false };
+    const { isStale = false } = plan;
+    const shown = checkers.model.indexOfRevision(this.#headers.revisionShownAt(address));
+    const since = { index: isStale ? shown : checkers.commits.commitMax, isStale };
     const responses: MessageOf<R>[] = [];
     const ended = (status: Status): void => {
       this.open -= 1;

@@ -74,6 +74,11 @@ export class HeaderChecker {
   /** The highest revision and term of the member at each address. */
   readonly #shown = new Map<string, ResponseHeader>();
 
+  /** The highest revision that the server at an address has sent; 0: none. */
+  revisionShownAt(address: string): number {
+    return this.#shown.get(address)?.revision ?? 0;
+  }
+
   /** A request is being sent. @returns the check for its responses. */
   asked(address: string): HeaderCheck {
     const before = this.#shown.get(address);

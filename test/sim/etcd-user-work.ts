@@ -4,7 +4,9 @@
  * name both users (sim-fronts.ts).
  *
  * What must hold: the guest sees no state, and makes no write, from a time at which it had no
- * access. A call is denied only if the guest had no access at some time during the call.
+ * access. A call is denied only if the guest had no access at some time during the call. As in
+ * etcd, a serializable read goes by the permissions that its server has, so for it that time begins
+ * with the last state that this server has shown.
  */
 
 import * as messages from '../../src/front/etcd/auth-messages.js';
@@ -116,8 +118,9 @@ export class EtcdUserWork {
     const request = { key, serializable };
     this.#guest.call(rpcs.range, request, {
       refusals: ['denied'],
+      isStale: serializable,
       done: (_response, revision, since) => {
-        const first = Math.max(model.indexOfRevision(revision), serializable ? 0 : since.index);
+        const first = Math.max(model.indexOfRevision(revision), since.index);
         const end = model.indexOfRevision(revision + 1) || Number.POSITIVE_INFINITY;
         this.#hadAccess(`read revision ${revision}`, first, end - 1);
       },
