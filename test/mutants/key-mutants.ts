@@ -186,7 +186,7 @@ export const keyMutants: readonly Mutant[] = [
     name: 'tombstone-beyond-its-deletion',
     traps: [],
     file: 'src/machine/keys/key-values.ts',
-    from: 'index.splitAround(span);',
+    from: 'this.#index.splitAround(span);',
     to: '',
     killer: space('around those of an ended lease'),
     why: 'keys that are deleted later stay on the disk for ever',

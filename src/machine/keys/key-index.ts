@@ -15,7 +15,7 @@ import { StoreDamageError } from '../../base/store.js';
 import { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import type { ByteText } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
-import { overlap, shortestAbove } from '../store/sections.js';
+import { contains, overlap, shortestAbove } from '../store/sections.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 import {
   deletedBy,
@@ -110,14 +110,24 @@ export class KeyIndex {
     const totals = { count: 0, bytes: 0, keyKib: 0 };
     for (const section of this.sections.within(span)) {
       if (section.count === 0) continue;
-      const part = overlap(span, section);
-      const isWhole = part.from === section.from && part.end === section.end;
-      const { count, bytes, keyKib } = isWhole ? section : this.#sum(part);
+      const isWhole = contains(span, section);
+      const { count, bytes, keyKib } = isWhole ? section : this.#sum(overlap(span, section));
       totals.count += count;
       totals.bytes += bytes;
       totals.keyKib += keyKib;
     }
     return totals;
+  }
+
+  /** Whether the sections inside a span have more live keys than `countMax`. It reads no row, so
+   * false proves nothing. */
+  hasMoreThan(span: KeySpan, countMax: number): boolean {
+    let count = 0;
+    for (const section of this.sections.within(span)) {
+      if (contains(span, section)) count += section.count;
+      if (count > countMax) return true;
+    }
+    return false;
   }
 
   /**
@@ -148,11 +158,10 @@ export class KeyIndex {
     return decodeVersion(key, row);
   }
 
-  /** Deletes all keys of a span. */
-  deleteSpan(span: KeySpan, position: number): void {
-    this.splitAround(span);
+  /** Deletes all keys of a span, after `splitAround`. */
+  deleteAll(span: KeySpan, tombstone: RangeTombstone): void {
     for (const section of this.sections.within(span)) {
-      if (section.count > 0) this.deleteIn(section, { position, lease: 0 }, section);
+      if (section.count > 0) this.deleteIn(section, tombstone, section);
     }
   }
 
@@ -167,7 +176,7 @@ export class KeyIndex {
     const { count, bytes, keyKib } = deleted;
     this.#lastTombstoneAt = tombstone.position;
     if (section.tombstones.at(-1) !== tombstone) {
-      section.tombstones = [...section.tombstones, tombstone];
+      section.tombstones = section.tombstones.concat(tombstone);
     }
     this.#add(section, { count: -count, bytes: -bytes, keyKib: -keyKib }, tombstone.position);
     if (this.#isToSplit(section)) this.#sparse.push(section.from);

@@ -19,7 +19,13 @@ import type { Rows } from '../store/rows.js';
 import { KeyHistory, type LargeDeletion } from './key-history.js';
 import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
 import { KeyReader } from './key-reader.js';
-import { type KeyTotals, keyKibOf, type MeasuredKeys, storedBytesOf } from './key-sections.js';
+import {
+  type KeyTotals,
+  keyKibOf,
+  type MeasuredKeys,
+  type RangeTombstone,
+  storedBytesOf,
+} from './key-sections.js';
 import type { KeySpan } from './key-span.js';
 import { KeySweeper } from './key-sweeper.js';
 import {
@@ -230,13 +236,15 @@ export class KeyValues {
 
   /** Deletes the keys of a span, in bounded time. @returns their number */
   deleteSpan(asked: KeySpan): number {
-    const few = this.#deleteFew(this.reader.list(asked));
+    const isLarge = this.#index.hasMoreThan(asked, this.#fewKeysMax);
+    const few = isLarge ? null : this.#deleteFew(this.reader.list(asked));
     if (few !== null) return few;
     // The span is stored. The client's bounds may be far longer than any key, and count nowhere.
     const [first, last] = [this.#outerKey(asked, 'ascending'), this.#outerKey(asked, 'descending')];
     const span = { from: first, end: `${last}\0` };
-    const { count, bytes } = this.measure(span);
-    this.#index.deleteSpan(span, this.#pushDeletion({ span, lease: 0, count, bytes }));
+    const count = this.#deleteLarge({ span, lease: 0 }, (tombstone) =>
+      this.#index.deleteAll(span, tombstone),
+    );
     this.#parts.leases.detachedMany();
     return count;
   }
@@ -245,7 +253,7 @@ export class KeyValues {
    * @returns their number, and the bytes of the names that it had to copy */
   deleteLeaseKeys(lease: LeaseId): { readonly count: number; readonly nameBytes: number } {
     assert(this.#changes === 0, 'keys of a lease go in a revision of their own');
-    const count = this.#deleteFew(this.leaseKeys.of(lease)) ?? this.#deleteLarge(lease);
+    const count = this.#deleteFew(this.leaseKeys.of(lease)) ?? this.#deleteLargeLease(lease);
     const nameBytes = this.#deletedNameBytes;
     this.commit();
     return { count, nameBytes };
@@ -457,10 +465,15 @@ export class KeyValues {
     return now;
   }
 
+  /** The most keys that the next deletion may delete one by one. */
+  get #fewKeysMax(): number {
+    const { commandKeys, deletionKeys } = this.#sizes;
+    return Math.max(deletionKeys, commandKeys - this.#changes);
+  }
+
   /** Deletes keys one by one. @returns their number; null: they are too many, nothing was done. */
   #deleteFew(keys: Iterable<{ readonly key: ByteText } | null>): number | null {
-    const { commandKeys, deletionKeys } = this.#sizes;
-    const countMax = Math.max(deletionKeys, commandKeys - this.#changes);
+    const countMax = this.#fewKeysMax;
     const few: ByteText[] = [];
     let nameBytes = this.#deletedNameBytes;
     for (const each of keys) {
@@ -481,32 +494,40 @@ export class KeyValues {
     return span.from;
   }
 
-  #deleteLarge(lease: LeaseId): number {
+  #deleteLargeLease(lease: LeaseId): number {
     if (this.#prepared?.lease !== lease || this.#prepared.position !== this.history.end) {
       for (const _ of this.prepareLeaseDeletion(lease));
     }
     const { parts, last } = this.#prepared as LeaseDeletion;
     this.#prepared = null;
     const span = { from: parts[0]?.first ?? last, end: `${last}\0` };
-    const count = parts.reduce((sum, part) => sum + part.count, 0);
-    const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
-    const tombstone = { position: this.#pushDeletion({ span, lease, count, bytes }), lease };
     const index = this.#index;
-    index.splitAround(span);
-    // The sweeper may have merged sections since the preparation, but only a write splits a part.
-    for (const part of parts) index.deleteIn(index.sections.of(part.first), tombstone, part);
-    return count;
+    return this.#deleteLarge({ span, lease }, (tombstone) => {
+      // The sweeper may have merged sections since the preparation, but only a write splits a part.
+      for (const part of parts) index.deleteIn(index.sections.of(part.first), tombstone, part);
+    });
   }
 
-  /** Adds a large deletion to the history. @returns its position */
-  #pushDeletion(deleted: Pick<LargeDeletion, 'span' | 'lease' | 'count' | 'bytes'>): number {
+  /**
+   * Makes a large deletion, and adds it to the history.
+   * @param mark adds the tombstone to the sections of the span
+   * @returns the number of deleted keys
+   */
+  #deleteLarge(
+    { span, lease }: Pick<LargeDeletion, 'span' | 'lease'>,
+    mark: (tombstone: RangeTombstone) => void,
+  ): number {
     this.beforeChange?.(null);
     const position = this.history.end;
+    const before = { ...this.totals };
+    this.#index.splitAround(span);
+    mark({ position, lease });
+    const [count, bytes] = [before.count - this.totals.count, before.bytes - this.totals.bytes];
     const numbers = { position, modRevision: this.#revision + 1, subRevision: this.#changes };
-    this.history.push({ ...deleted, ...numbers });
-    this.#changes += deleted.count;
+    this.history.push({ span, lease, count, bytes, ...numbers });
+    this.#changes += count;
     this.#found = null;
-    return position;
+    return count;
   }
 }
 

@@ -156,6 +156,11 @@ export function overlap(span: RowSpan, section: RowSpan): RowSpan {
   return { from: beginsLast ? span.from : section.from, end: endsFirst ? span.end : section.end };
 }
 
+/** Whether a section lies inside a span. */
+export function contains({ from, end }: RowSpan, section: RowSpan): boolean {
+  return from <= section.from && (end === null || (section.end !== null && section.end <= end));
+}
+
 /** A border between two neighbouring keys: the shortest prefix of `next` that is above `last`. */
 export function shortestAbove(last: ByteText, next: ByteText): ByteText {
   let common = 0;
