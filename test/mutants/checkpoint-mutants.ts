@@ -115,7 +115,7 @@ export const checkpointMutants: readonly Mutant[] = [
     name: 'lost-store-not-rebuilt',
     traps: [],
     file: openState,
-    from: "if (error?.code === 'DAMAGED') return rebuild(sources, error.message, opened);",
+    from: "if (error?.code === 'DAMAGED') return rebuild(sources, error, opened);",
     to: '',
     killer: { file: worlds.file, test: 'builds a new store from its log' },
     why: 'a single server needs a backup although its log has everything',

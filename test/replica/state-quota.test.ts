@@ -96,6 +96,7 @@ test('it is told from four fifths on; at the bound only what frees passes', () =
   assert.equal([stage.validate(put), quota.line], [null, null]);
   assert.equal(log.events, [
     'the data is close to its limit',
+    'the data has reached its limit',
     'the data is far from its limit again',
   ]);
 });

@@ -54,7 +54,7 @@ export function openState(sources: StateSources, done: StateDone): void {
     });
   };
   sources.directory.open((error, raw) => {
-    if (error?.code === 'DAMAGED') return rebuild(sources, error.message, opened);
+    if (error?.code === 'DAMAGED') return rebuild(sources, error, opened);
     if (raw === null) return done(error, null);
     const store = new GuardedStore(raw);
     const found = machineIn(store, sources);
@@ -64,7 +64,7 @@ export function openState(sources: StateSources, done: StateDone): void {
     }
     store.close(() => {
       if (found.code === 'NEWER_FORMAT') done(found, null);
-      else rebuild(sources, found.message, opened);
+      else rebuild(sources, found, opened);
     });
   });
 }
@@ -93,10 +93,16 @@ export function machineIn(store: Store, sources: SnapshotPlace): Machine | DiskE
   }
 }
 
-function rebuild(sources: StateSources, reason: string, done: StateDone): void {
+function rebuild(sources: StateSources, cause: DiskError, done: StateDone): void {
   const { recovered, snapshots, directory, log } = sources;
-  log.debug({ reason }, 'the store cannot be used');
-  if (recovered.base.index === recovered.origin.index) return createState(sources, done);
+  const reason = cause.message;
+  // The other causes are ordinary: a first start, or the installation of a snapshot.
+  log[cause.code === 'DAMAGED' ? 'warn' : 'debug']({ reason }, 'the store cannot be used');
+  if (recovered.base.index === recovered.origin.index) {
+    const entries = recovered.lastIndex - recovered.base.index;
+    if (entries > 0) log.info({ reason, entries }, 'building the store from the log');
+    return createState(sources, done);
+  }
   snapshots.has(recovered.base.index, (exists) => {
     if (exists) return withNewStore(directory, done, (store) => load(sources, store, done));
     const message =

@@ -74,7 +74,8 @@ const overloaded: ErrorInfo = {
 const tooManyReplies: ErrorInfo = {
   code: 'STATE_FULL',
   message:
-    'idempotency keys take half of the quota: let some expire, or raise state-bytes-max on all servers',
+    'idempotency keys take half of the quota: let some expire, or restart all servers with a ' +
+    'higher state-bytes-max',
 };
 
 /** The quota of one member. */
@@ -88,6 +89,8 @@ export class StateQuota {
   /** What the admitted commands that are not applied yet may add to the heap, bytes. */
   #reservedBytes = 0;
   #isNear = false;
+  /** Whether a limit was reached since `#isNear` began. That is logged once. */
+  #wasFull = false;
   #errors = 0;
 
   /** @param bounds null: no limits. */
@@ -146,11 +149,13 @@ export class StateQuota {
     const freeBytes = diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
     this.#history.check(total, Math.min(this.#limits().total - total, freeBytes));
     const isNear = this.#share >= (this.#isNear ? farShare : nearShare);
-    if (isNear === this.#isNear) return;
-    this.#isNear = isNear;
+    const wasFull = this.isFull || (this.#wasFull && isNear);
+    if (isNear === this.#isNear && wasFull === this.#wasFull) return;
+    [this.#isNear, this.#wasFull] = [isNear, wasFull];
     const fields = { bytes: total, heapBytes: heap };
-    if (isNear) log.warn({ ...fields, ...this.#describe() }, 'the data is close to its limit');
-    else log.info(fields, 'the data is far from its limit again');
+    if (!isNear) return log.info(fields, 'the data is far from its limit again');
+    const event = wasFull ? 'the data has reached its limit' : 'the data is close to its limit';
+    log.warn({ ...fields, ...this.#describe() }, event);
   }
 
   /** Usage of each limit. */
@@ -215,11 +220,13 @@ export class StateQuota {
 const texts = {
   total: {
     what: 'the data',
-    todo: 'delete data, trim streams and compact the history, or raise state-bytes-max on all servers',
+    todo:
+      'delete data, trim streams and compact the history, or restart all servers with a higher ' +
+      'state-bytes-max',
   },
   heap: {
     what: 'the data in memory',
-    todo: 'delete leases, streams or groups, or raise memory-bytes-max on all servers',
+    todo: 'delete leases, streams or groups, or restart all servers with a higher memory-bytes-max',
   },
 } as const;
 
