@@ -20,6 +20,8 @@ export function addDoctor(program: Command): void {
     .option('-a, --listen <host:port>', 'address of the server on this machine', readName)
     .option('-p, --peers <host:port,...>', 'addresses of the other servers', readName)
     .option('--data <dir>', 'data folder', readName)
+    .option('--state-bytes-max <size>', 'limit of stored data')
+    .option('--memory-bytes-max <size>', 'memory of the server')
     .option('--open', 'other machines may connect without a secret')
     .option('--no-mdns', 'servers do not search the local network')
     .option('--config <file>', 'YAML file with settings of the server', readName)
