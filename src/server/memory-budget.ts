@@ -67,7 +67,7 @@ export function memoryBudget(wanted: number | null, memory = availableMemory()):
     total: Math.floor(total),
     stateHeap: onHeap(1 / 8),
     garbage: buffer(1 / 16, 64),
-    youngGeneration: buffer(1 / 16, 32),
+    youngGeneration: buffer(1 / 32, 32),
     uncommitted: buffer(1 / 16, 64),
     logTail: buffer(1 / 64, 16),
     peerQueue: buffer(1 / 32, 64),

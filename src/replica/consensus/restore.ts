@@ -21,8 +21,9 @@ import { WireError } from '../../wire/bytes/wire-error.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
 
-/** Rows that are loaded gather up to this much memory before they are written, bytes. */
-const batchBytes = 8 * 1024 * 1024;
+/** Rows that are loaded gather up to this much memory before they are written, bytes. A batch
+ * is there three times while it is written, also in a backup's process beside a server. */
+const batchBytes = 2 * 1024 * 1024;
 
 /** The log that a snapshot must fit. */
 export interface SnapshotPlace {
