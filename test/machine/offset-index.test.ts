@@ -83,6 +83,7 @@ test('a trim gives chunks back, and never goes back itself', () => {
   runs.trim(100_001);
   assert.is(runs.rowBytes + runs.heapBytes, 0);
   assert.is(runs.append(200_001, 1), 100_001, 'next to the last entry, but of no run');
+  assert.ok(runs.rowBytes + runs.heapBytes > 0);
   assert.equal(runs.locate(0, 9), [{ seq: 100_001, index: 200_001, offset: 0 }]);
 });
 

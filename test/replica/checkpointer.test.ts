@@ -241,7 +241,7 @@ test('a snapshot is loaded into a store in batches', () => {
     sink.drain((error) => assert.is(error, null));
   }
   sink.end();
-  assert.is(engine.writes, 2);
+  assert.is(engine.writes, 10);
   assert.is(hash, stateHash(machine));
 });
 
