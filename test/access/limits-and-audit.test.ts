@@ -120,7 +120,7 @@ test('too many requests are refused, repeated or delayed', async () => {
 });
 
 test('the stored bytes of a user limit every protocol', async () => {
-  const aclBytes = aclOf([{ permissions: 31, scheme: 'world', id: 'anyone' }]).bytes.length;
+  const aclBytes = aclOf([{ permissions: 31, scheme: 'world', id: 'anyone' }]).length;
   // Each has its name, its value, and a fixed cost. The znode also has an ACL.
   const [keyBytes, znodeBytes] = [1 + 7 + 64, 2 + 7 + 100 + aclBytes];
   await limit({ storedBytes: keyBytes + 1 });

@@ -19,9 +19,16 @@ import {
 import { weightOf } from '../../src/machine/formats.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { type StateRow, StateRowError } from '../../src/machine/snapshot/state-rows.js';
+import type { Rows } from '../../src/machine/store/rows.js';
+import { table } from '../../src/machine/store/tables.js';
 import { allows, permission } from '../../src/machine/znodes/acl.js';
-import { ephemeralLoadMax } from '../../src/machine/znodes/znode-ops.js';
-import { sequenceSuffix } from '../../src/machine/znodes/znode-path.js';
+import type { Acl } from '../../src/machine/znodes/znode.js';
+import {
+  ephemeralLoadMax,
+  eventType,
+  type ZnodeEvent,
+} from '../../src/machine/znodes/znode-ops.js';
+import { parentOf, sequenceSuffix } from '../../src/machine/znodes/znode-path.js';
 import type { Znodes } from '../../src/machine/znodes/znodes.js';
 import { Bench, text } from './fixtures.js';
 import { timeCheckpoint } from './time-checkpoint.js';
@@ -423,14 +430,56 @@ test('one command may set only so many quotas that it scans 100,000 rows', () =>
   assert.is(tree.write(setting(100)), zkError.none);
 });
 
+const longEntry = (at: number) => ({ permissions: at, scheme: 'sasl', id: 'a'.repeat(1000) });
+const longAcl = [...open, ...Array.from({ length: 60 }, (_, at) => longEntry(at))];
+
 test('one multi cannot load any number of long ACLs', () => {
   const tree = new Tree();
-  const long = (at: number) => ({ permissions: at, scheme: 'sasl', id: 'a'.repeat(1000) });
-  const acl = [...open, ...Array.from({ length: 60 }, (_, at) => long(at))];
-  const paths = Array.from({ length: 150 }, (_, at) => `/${at}`);
-  for (const path of paths) tree.write(create(path, { acl }));
+  const paths = Array.from({ length: 200 }, (_, at) => `/${at}`);
+  for (const path of paths) tree.write(create(path, { acl: longAcl }));
   assert.is(tree.write({ op: 'multi', ops: paths.map(set) }), zkError.quotaExceeded);
   assert.is(tree.write({ op: 'multi', ops: paths.map(() => set('/0')) }), zkError.none);
+});
+
+test('a multi reads each node once, even if they do not fit into the cache', () => {
+  const tree = new Tree();
+  const paths = Array.from({ length: 100 }, (_, at) => `/${at}`);
+  for (const path of paths) tree.write(create(path, { acl: longAcl }));
+  const acls = new Set();
+  Object.assign(tree.book.listener ?? {}, {
+    changed: ({ node }: ZnodeEvent) => acls.add(node.acl),
+  });
+  assert.is(tree.write({ op: 'multi', ops: [...paths, ...paths].map(set) }), zkError.none);
+  assert.is(acls.size, paths.length);
+});
+
+test('a session below many long ACLs ends in steps, and reads only its own ACLs', () => {
+  const tree = new Tree();
+  const paths = Array.from({ length: 300 }, (_, at) => `/${at}/e`);
+  const more = { acl: longAcl.slice(0, 2), mode: createMode.ephemeral };
+  for (const path of paths) {
+    tree.write({
+      op: 'multi',
+      ops: [create(parentOf(path), { acl: longAcl }), create(path, more)],
+    });
+  }
+  const rows = tree.machine.rows as Rows;
+  const get = rows.get.bind(rows);
+  rows.get = (key) => {
+    assert.ok(key[0] !== table.znodeAcls || key.endsWith('e'), key);
+    return get(key);
+  };
+  const deleted: Acl[] = [];
+  const changed = ({ type, node }: ZnodeEvent) =>
+    type === eventType.deleted && deleted.push(node.acl);
+  Object.assign(tree.book.listener ?? {}, { changed });
+  tree.write({ op: 'close' });
+  assert.ok(deleted.length > 50 && deleted.length < 150, `${deleted.length} nodes`);
+  for (let step = 0; step < 3; step++) tree.pass(10);
+  assert.equal(
+    deleted.map(({ entries }) => entries),
+    paths.map(() => more.acl),
+  );
 });
 
 test.run();

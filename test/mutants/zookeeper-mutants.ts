@@ -299,6 +299,46 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
     killer: worlds,
     why: 'a client that changes servers waits for ever for a lock that is free',
   },
+  {
+    name: 'multi-without-a-limit',
+    file: 'src/machine/znodes/znode-ops.ts',
+    from: ' || tree.isTransactionFull',
+    to: '',
+    killer: { file: 'machine/znodes.test.ts', test: 'any number of long ACLs' },
+    why: 'a short request loads gigabytes',
+  },
+  {
+    name: 'multi-reads-nodes-again',
+    file: 'src/machine/znodes/znode-tree.ts',
+    from: 'if (used !== undefined) return used;',
+    to: '',
+    killer: { file: 'machine/znodes.test.ts', test: 'reads each node once' },
+    why: 'the limit of a multi depends on the cache',
+  },
+  {
+    name: 'session-end-ignores-parents',
+    file: 'src/machine/znodes/znodes.ts',
+    from: 'if (Math.max(load, parentsLoad) >= loadMax) break;',
+    to: 'if (load >= loadMax) break;',
+    killer: { file: 'machine/znodes.test.ts', test: 'ends in steps' },
+    why: 'watchers make the end of a session load gigabytes',
+  },
+  {
+    name: 'deleted-node-loses-its-acl',
+    file: 'src/machine/znodes/znode-tree.ts',
+    from: 'before?.load();',
+    to: '',
+    killer: { file: 'machine/znodes.test.ts', test: 'ends in steps' },
+    why: 'a watcher of a deleted node ends the server',
+  },
+  {
+    name: 'multi-read-repeats-long-lists',
+    file: 'src/front/zookeeper/reads.ts',
+    from: 'children += multiReadChildrenMax / longListsMax;',
+    to: '',
+    killer: { file: 'zookeeper/front.test.ts', test: 'five lists that are too long' },
+    why: 'one request stops a server for a minute',
+  },
 ];
 
 /** All of them. */

@@ -281,6 +281,19 @@ test('a multiRead reads no more nodes when its reply has 4 MiB', () => {
   );
 });
 
+test('a multiRead reads no more nodes after five lists that are too long', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  stage.ask(client, create('/a'));
+  for (let n = 0; n < 70; n++) stage.ask(client, create(`/a/${n}`.padEnd(15_900, 'n')));
+  const list: Request = { op: 'getChildren', path: '/a' };
+  const ops = [list, list, list, list, get('/a'), list, get('/a')];
+  assert.equal(
+    stage.ask(client, { op: 'multiRead', ops })[0]?.parts?.map(({ error }) => error ?? 0),
+    [-125, -125, -125, -125, 0, -125, -125],
+  );
+});
+
 test('sessions with many ephemeral nodes are closed by separate commands', () => {
   const stage = new FrontStage();
   const clients = [stage.one.connect(), stage.one.connect()];

@@ -32,8 +32,9 @@ import { eventFrame, type Watcher, type Watches, watchKind } from './watches.js'
  * replies of 1 MB by default. */
 const multiReadBytesMax = 4 * 1024 * 1024;
 
-/** Nor does it once it has listed this many children. */
+/** Nor does it once it has listed this many children, or met this many lists that are too long. */
 const multiReadChildrenMax = 50_000;
+const longListsMax = 5;
 
 /** One request loads no further node after ACLs of this many bytes. */
 const aclBytesMax = 32 * 1024 * 1024;
@@ -188,12 +189,15 @@ function writeParts(reader: Reader, parts: readonly NodeRead[]): void {
   for (const part of parts) {
     const isFull = out.length >= end || children >= multiReadChildrenMax || aclBytes >= aclBytesMax;
     const node = isFull ? undefined : tree.find(part.path || '/');
-    aclBytes += node?.acl.bytes.length ?? 0;
+    aclBytes += node?.acl.length ?? 0;
     if (listsChildren(part)) children += node?.children ?? 0;
     const found = isFull ? zkError.quotaExceeded : find(reader, part);
     if (typeof found === 'number') writeFailedPart(out, found);
-    else if (isLongList(tree, part)) writeFailedPart(out, zkError.quotaExceeded);
-    else {
+    else if (isLongList(tree, part)) {
+      writeFailedPart(out, zkError.quotaExceeded);
+      // It was read up to the limit of a list, even if it has only a few long names.
+      children += multiReadChildrenMax / longListsMax;
+    } else {
       beginPart(out, part.code);
       writeNode(reader, part.code, found);
     }
@@ -232,7 +236,7 @@ function setWatches(reader: Reader, request: SetWatches): void {
   const restore = (paths: readonly string[], kind: number, missed: Missed): void => {
     for (const path of paths) {
       const node = book.tree.find(path);
-      aclBytes += node?.acl.bytes.length ?? 0;
+      aclBytes += node?.acl.length ?? 0;
       if (aclBytes > aclBytesMax) throw new WireError('watches on too many nodes with long ACLs');
       const type = reader.access.mayRead(path) ? missed(node) : null;
       if (type === null) watches.add(reader, path, kind);

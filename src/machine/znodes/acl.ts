@@ -11,7 +11,7 @@ export const permission = { read: 1, write: 2, create: 4, delete: 8, admin: 16, 
 
 /** Most entries of an ACL, the longest id in one, and most characters of all. Every read may have
  * to load and check them all. */
-const entriesMax = 1000;
+export const aclEntriesMax = 1000;
 const idCharsMax = 1024;
 const aclCharsMax = 64 * 1024;
 
@@ -25,9 +25,6 @@ export const authCharsMax = 2_000_000;
 
 /** The schemes that identify a user. An entry of the scheme `auth` stands for these identities. */
 const userSchemes: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
-
-/** One request reads and writes no further ACL after this many bytes of long ones. */
-export const aclBytesPerRequestMax = 8 * 1024 * 1024;
 
 /** The last check of each long ACL. One `multi` may repeat a check 50,000 times. */
 const lastChecks = new WeakMap<object, { identities: readonly Identity[]; granted: number }>();
@@ -66,7 +63,7 @@ export function storedAcl(
   identities: readonly Identity[],
   authChars: { left: number },
 ): readonly AclEntry[] | null {
-  if (asked.length === 0 || asked.length > entriesMax) return null;
+  if (asked.length === 0 || asked.length > aclEntriesMax) return null;
   const distinct = asked.length === 1 ? asked : new Map(asked.map((e) => [keyOf(e), e])).values();
   const stored: AclEntry[] = [];
   let charsLeft = identityCharsMax;
@@ -84,7 +81,7 @@ export function storedAcl(
     } else if (isValid(entry)) stored.push(entry);
     else return null;
   }
-  return stored.length > entriesMax || charsOf(stored) > aclCharsMax ? null : stored;
+  return stored.length > aclEntriesMax || charsOf(stored) > aclCharsMax ? null : stored;
 }
 
 /** A text that is equal only for equal entries. */

@@ -21,9 +21,9 @@ import {
   type ZnodeOp,
   zkError,
 } from '../commands/znode-commands.js';
-import { aclBytesPerRequestMax, allows, permission, storedAcl } from './acl.js';
+import { allows, permission, storedAcl } from './acl.js';
 import { countUsage, exceedsQuota, isQuotaTooDeep, measureUsage } from './quotas.js';
-import { aclOf, changed, inlineBytesMax, loadOf, newZnode, type Znode } from './znode.js';
+import { aclOf, changed, loadOf, newZnode, type Znode } from './znode.js';
 import {
   fixedPaths,
   isValidPath,
@@ -52,28 +52,6 @@ export interface ZnodeEvent {
   readonly node: Znode;
 }
 
-/** Counts the long ACLs that one request reads and writes, each once. A short request can name many
- * nodes, and so could make every server load gigabytes. */
-export class LongAcls {
-  #bytes = 0;
-  /** The length of the longest ACL that was counted for each path. */
-  #counted: Map<string, number> | null = null;
-
-  /** Whether the request must stop. */
-  get areTooMany(): boolean {
-    return this.#bytes > aclBytesPerRequestMax;
-  }
-
-  count({ path, acl: { bytes } }: Znode): void {
-    if (bytes.length <= inlineBytesMax) return;
-    this.#counted ??= new Map();
-    const growth = bytes.length - (this.#counted.get(path) ?? 0);
-    if (growth <= 0) return;
-    this.#counted.set(path, bytes.length);
-    this.#bytes += growth;
-  }
-}
-
 /** The write that operations belong to. */
 export interface WriteContext {
   readonly tree: ZnodeTree;
@@ -87,7 +65,6 @@ export interface WriteContext {
   readonly scans: { left: number };
   /** See `storedAcl`. */
   readonly authChars: { left: number };
-  readonly longAcls: LongAcls;
   /** Operations add their events here. */
   readonly events: ZnodeEvent[];
 }
@@ -95,14 +72,8 @@ export interface WriteContext {
 /** Carries out an operation. @returns the node after it (a deleted one as it was), or the error. */
 export function applyOp(context: WriteContext, op: ZnodeOp): Znode | ZkError {
   if (context.isPermitted?.(needOf(op)) === false) return zkError.noAuth;
-  const { isFull, longAcls } = context;
-  if ((isFull && addsData(op)) || longAcls.areTooMany) return zkError.quotaExceeded;
-  const result = resultOf(context, op);
-  if (typeof result !== 'number') longAcls.count(result);
-  return result;
-}
-
-function resultOf(context: WriteContext, op: ZnodeOp): Znode | ZkError {
+  const { isFull, tree } = context;
+  if ((isFull && addsData(op)) || tree.isTransactionFull) return zkError.quotaExceeded;
   switch (op.op) {
     case 'create':
       return create(context, op);
@@ -127,8 +98,11 @@ function needOf(op: ZnodeOp): Need {
   return [(op.op === 'check' ? toRead : toWrite)(named('znodes', op.path))];
 }
 
-/** Deletes a node without children, without any check. */
-export function remove(context: Pick<WriteContext, 'tree' | 'zxid' | 'events'>, node: Znode): void {
+/** Deletes a node without children, without any check. @returns its parent */
+export function remove(
+  context: Pick<WriteContext, 'tree' | 'zxid' | 'events'>,
+  node: Znode,
+): Znode {
   const { tree, events } = context;
   const found = tree.find(parentOf(node.path)) as Znode;
   const parent = tree.put(
@@ -138,6 +112,7 @@ export function remove(context: Pick<WriteContext, 'tree' | 'zxid' | 'events'>, 
   tree.remove(node);
   countUsage(tree, node.path, { count: -1, bytes: -node.dataBytes });
   events.push({ type: eventType.deleted, node }, { type: eventType.childrenChanged, node: parent });
+  return parent;
 }
 
 function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
@@ -235,10 +210,9 @@ function setAcl(context: WriteContext, op: ZnodeOp & { op: 'setAcl' }): Znode | 
 
 /** The node, if the client has this permission for it. */
 function permitted(context: WriteContext, path: string, needed: number): Znode | ZkError {
-  const { tree, session, longAcls } = context;
+  const { tree, session } = context;
   const node = tree.find(path);
   if (node === undefined) return isValidPath(path) ? zkError.noNode : zkError.badArguments;
-  longAcls.count(node);
   return allows(node.acl.entries, needed, session.identities) ? node : zkError.noAuth;
 }
 

@@ -15,6 +15,7 @@ import { table } from '../store/tables.js';
 import { Ephemerals } from './ephemerals.js';
 import { PathCache } from './path-cache.js';
 import {
+  type Acl,
   changed,
   childrenSpan,
   decodeZnode,
@@ -23,7 +24,6 @@ import {
   heapBytesOf,
   inlineBytesMax,
   keyOf,
-  loadedBytesMax,
   stemOf,
   totalsOf,
   totalsOfRow,
@@ -35,6 +35,10 @@ import { addTo, allNodes, noTotals, type Totals, ZnodeSections } from './znode-s
 /** The memory for nodes, and for lists of children, bytes. */
 const nodeCacheBytes = 16 * 1024 * 1024;
 const listCacheBytes = 8 * 1024 * 1024;
+
+/** A transaction may use nodes of this much memory, bytes: 55,000 plain ones, or 140 with the
+ * longest ACL. A short request can name many nodes, which could take gigabytes. */
+const transactionBytesMax = 32 * 1024 * 1024;
 
 /** The longest list of children that `childrenOf` returns, by `listBytesOf`. That is about 10,000
  * short names, which take 10 to 30 ms to read. */
@@ -61,6 +65,10 @@ interface Transaction {
   readonly steps: (readonly [Znode | undefined, Znode | undefined])[];
   /** Changes of long data by key. They wait for the end, so that the old data need not be read. */
   readonly longData: Map<ByteText, Uint8Array | null>;
+  /** The nodes that it has used and that still exist, by path. So none is read twice. */
+  readonly nodes: Map<string, Znode>;
+  /** The memory of all nodes that it has used, by `heapBytesOf`. It does not depend on the cache. */
+  bytes: number;
 }
 
 /** The nodes of a machine. It does not keep parents and children consistent: its owner does. */
@@ -91,14 +99,16 @@ export class ZnodeTree {
     return this.#sections.heapBytes;
   }
 
+  /** Whether the present transaction has used so many nodes that it must end. */
+  get isTransactionFull(): boolean {
+    return (this.#transaction?.bytes ?? 0) > transactionBytesMax;
+  }
+
   find(path: string): Znode | undefined {
-    const cached = this.#nodes.get(path);
-    if (cached !== undefined || path[0] !== '/' || path.length > pathCharsMax) return cached;
-    const key = keyOf(path);
-    const row = this.#rows.get(key);
-    if (row === null) return undefined;
-    const node = decodeZnode(key, row, this.#readLong);
-    this.#nodes.set(node);
+    const used = this.#transaction?.nodes.get(path);
+    if (used !== undefined) return used;
+    const node = this.#nodes.get(path) ?? this.#read(path);
+    if (node !== undefined) this.#use(path, undefined, node);
     return node;
   }
 
@@ -181,7 +191,7 @@ export class ZnodeTree {
     if (data === undefined) return this.#replace(before, node);
     const dataBytes = data?.length ?? 0;
     const copy = data && new Uint8Array(data);
-    const loadedData = dataBytes > loadedBytesMax ? undefined : copy;
+    const loadedData = dataBytes > inlineBytesMax ? undefined : copy;
     const after = this.#replace(before, changed(node, { dataBytes, loadedData }));
     if (dataBytes > inlineBytesMax) this.#setLongData(node.key, copy);
     else if ((before?.dataBytes ?? 0) > inlineBytesMax) this.#setLongData(node.key, null);
@@ -195,7 +205,7 @@ export class ZnodeTree {
 
   /** Runs `work`, and takes back its changes if it returns false. */
   transact(work: () => boolean): void {
-    const transaction: Transaction = { steps: [], longData: new Map() };
+    const transaction: Transaction = { steps: [], longData: new Map(), nodes: new Map(), bytes: 0 };
     this.#transaction = transaction;
     const isKept = work();
     this.#transaction = null;
@@ -206,6 +216,25 @@ export class ZnodeTree {
   /** See `StatePart.flush`. */
   flush(): void {
     this.#sections.flush();
+  }
+
+  #read(path: string): Znode | undefined {
+    if (path[0] !== '/' || path.length > pathCharsMax) return undefined;
+    const key = keyOf(path);
+    const row = this.#rows.get(key);
+    if (row === null) return undefined;
+    const node = decodeZnode(key, row, this.#readLong);
+    this.#nodes.set(node);
+    return node;
+  }
+
+  /** Tells the transaction, if there is one, of a node that it has found or replaced. */
+  #use(path: string, before: Znode | undefined, after: Znode | undefined): void {
+    const transaction = this.#transaction;
+    if (transaction === null) return;
+    if (after === undefined) return void transaction.nodes.delete(path);
+    transaction.nodes.set(path, after);
+    transaction.bytes += Math.max(0, heapBytesOf(after) - (before ? heapBytesOf(before) : 0));
   }
 
   readonly #readLong = (letter: string, key: ByteText): Uint8Array => {
@@ -225,6 +254,7 @@ export class ZnodeTree {
     const isResized = hasOtherAcl || before?.dataBytes !== after?.dataBytes;
     if (isResized) this.beforeChange?.(path);
     this.#transaction?.steps.push([before, after]);
+    this.#use(path, before, after);
     if (after === undefined) {
       this.#rows.delete(key);
       this.#nodes.delete(path);
@@ -235,14 +265,16 @@ export class ZnodeTree {
     if (!isResized) return after;
     const change = after === undefined ? noTotals() : totalsOf(after);
     this.#sections.add(key, before === undefined ? change : addTo(change, totalsOf(before), -1));
-    if (hasOtherAcl) this.#replaceLongAcl(key, before?.acl.bytes, after?.acl.bytes);
+    if (hasOtherAcl) this.#replaceLongAcl(key, before?.acl, after?.acl);
     if (owner !== 0) this.ephemerals.replace(before, after);
     if (before === undefined || after === undefined) this.#changeList(path, after !== undefined);
     return after;
   }
 
-  #replaceLongAcl(key: ByteText, before?: Uint8Array, after?: Uint8Array): void {
-    if (after && after.length > inlineBytesMax) this.#rows.put(table.znodeAcls + key, after);
+  #replaceLongAcl(key: ByteText, before?: Acl, after?: Acl): void {
+    // Watchers of a deleted node are checked against it, and a transaction may put it back.
+    before?.load();
+    if (after && after.length > inlineBytesMax) this.#rows.put(table.znodeAcls + key, after.load());
     else if (before && before.length > inlineBytesMax) this.#rows.delete(table.znodeAcls + key);
   }
 

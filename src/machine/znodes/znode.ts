@@ -13,18 +13,18 @@ import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js'
 import type { AclEntry } from '../commands/znode-commands.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';
 import { table, withPrefix } from '../store/tables.js';
-import { permission } from './acl.js';
+import { aclEntriesMax, permission } from './acl.js';
 import { aclFormat } from './znode-format.js';
 import type { Totals } from './znode-sections.js';
 
 /** The longest data and the longest encoded ACL in the row of a node, bytes. */
 export const inlineBytesMax = 256;
 
-/** The longest data that is read together with its node, bytes. */
-export const loadedBytesMax = 4096;
-
 /** Estimated bytes of a node in the store, without its path, its data and its ACL. */
 const nodeCost = 100;
+
+/** About the shortest encoding of an entry of an ACL with names of its own, bytes. */
+const aclEntryBytesMin = 12;
 
 /** What a node has besides its path, data, ACL and children. */
 export interface ZnodeFields {
@@ -46,10 +46,29 @@ export interface ZnodeFields {
   ttlMillis: number;
 }
 
-/** An ACL, and its encoding. */
-export interface Acl {
-  readonly entries: readonly AclEntry[];
-  readonly bytes: Uint8Array;
+/** An ACL. It is read and decoded when it is first used: most work on a node does not need it. */
+export class Acl {
+  /** The length of its encoding, bytes. */
+  readonly length: number;
+  #bytes: Uint8Array | (() => Uint8Array);
+  #entries: readonly AclEntry[] | null;
+
+  constructor(length: number, bytes: Uint8Array | (() => Uint8Array), entries?: Acl['entries']) {
+    this.length = length;
+    this.#bytes = bytes;
+    this.#entries = entries ?? null;
+  }
+
+  get entries(): readonly AclEntry[] {
+    this.#entries ??= decodeRow(aclFormat, this.load());
+    return this.#entries;
+  }
+
+  /** Returns its encoding. The first call must come before the node's row gets another ACL. */
+  load(): Uint8Array {
+    if (typeof this.#bytes === 'function') this.#bytes = this.#bytes();
+    return this.#bytes;
+  }
 }
 
 /** A node at one moment. A change replaces it by another object. */
@@ -60,7 +79,7 @@ export interface Znode extends Readonly<ZnodeFields> {
   readonly children: number;
   readonly acl: Acl;
   readonly dataBytes: number;
-  /** Undefined: it is longer than `loadedBytesMax`. Use `ZnodeTree.dataOf`. */
+  /** Undefined: it is longer than `inlineBytesMax`. Use `ZnodeTree.dataOf`. */
   readonly loadedData: Uint8Array | null | undefined;
 }
 
@@ -87,7 +106,7 @@ export function cversionOf({ creates, children }: Znode): number {
 
 /** The work to delete a node, in nodes with a short path and a short ACL. */
 export function loadOf(path: string, acl: Acl): number {
-  return 1 + Math.floor(path.length / 100) + Math.floor(acl.bytes.length / inlineBytesMax);
+  return 1 + Math.floor(path.length / 100) + Math.floor(acl.length / inlineBytesMax);
 }
 
 /** The key of the row for a path, which must begin with a slash. */
@@ -121,7 +140,7 @@ export function stemOf(path: string): ByteText {
 
 /** What a node adds to the totals of its section. */
 export function totalsOf(node: Znode): Totals {
-  return totals(node.key, flagsOf(node), node.dataBytes, node.acl.bytes.length);
+  return totals(node.key, flagsOf(node), node.dataBytes, node.acl.length);
 }
 
 /** The same for a row, of which it reads only the beginning. */
@@ -139,10 +158,10 @@ export function encodeZnode(node: Znode): Uint8Array {
 export function decodeZnode(key: ByteText, row: Uint8Array, readLong: ReadLong): Znode {
   const reader = new ByteReader(row);
   const [flags, dataBytes, aclBytes] = [reader.u8(), reader.u32(), reader.u32()];
-  const read = (letter: string, bytes: number): Uint8Array =>
-    new Uint8Array(bytes <= inlineBytesMax ? reader.raw(bytes) : readLong(letter, key));
-  const readData = () =>
-    dataBytes > loadedBytesMax ? undefined : read(table.znodeData, dataBytes);
+  const inline = (bytes: number): Uint8Array => new Uint8Array(reader.raw(bytes));
+  const readData = () => (dataBytes > inlineBytesMax ? undefined : inline(dataBytes));
+  const readAcl = () =>
+    new Acl(aclBytes, aclBytes > inlineBytesMax ? longAclLoader(key, readLong) : inline(aclBytes));
   return {
     path: pathOf(key),
     key,
@@ -158,7 +177,7 @@ export function decodeZnode(key: ByteText, row: Uint8Array, readLong: ReadLong):
     owner: flags & flag.isEphemeral ? reader.i64() : 0,
     isContainer: (flags & flag.isContainer) !== 0,
     ttlMillis: flags & flag.hasTtl ? reader.u64() : 0,
-    acl: flags & flag.hasOpenAcl ? openAcl : decoded(read(table.znodeAcls, aclBytes)),
+    acl: flags & flag.hasOpenAcl ? openAcl : readAcl(),
     dataBytes,
     loadedData: flags & flag.hasData ? readData() : null,
   };
@@ -212,9 +231,10 @@ export function changed(node: Znode, changes: Partial<Znode>): Znode {
   return Object.assign(copy, changes);
 }
 
-/** Estimated bytes of a node in V8. */
+/** Estimated bytes of a node in V8, once its ACL is decoded. */
 export function heapBytesOf({ key, acl, loadedData }: Znode): number {
-  const aclBytes = acl === openAcl ? 0 : 300 + 100 * acl.entries.length + 2 * acl.bytes.length;
+  const entries = Math.min(Math.floor(acl.length / aclEntryBytesMin), aclEntriesMax);
+  const aclBytes = acl === openAcl ? 0 : 300 + 100 * entries + 2 * acl.length;
   return 500 + 3 * key.length + aclBytes + (loadedData?.length ?? 0);
 }
 
@@ -223,7 +243,7 @@ const rowWriter = {
     const { acl, dataBytes, loadedData } = node;
     writer.u8(flagsOf(node));
     writer.u32(dataBytes);
-    writer.u32(acl.bytes.length);
+    writer.u32(acl.length);
     writer.u64(node.czxid);
     writer.u64(node.mzxid);
     writer.u64(node.pzxid);
@@ -235,8 +255,8 @@ const rowWriter = {
     writer.u32(node.children);
     if (node.owner !== 0) writer.i64(node.owner);
     if (node.ttlMillis > 0) writer.u64(node.ttlMillis);
-    if (acl !== openAcl && acl.bytes.length <= inlineBytesMax) writer.raw(acl.bytes);
-    if (loadedData && dataBytes <= inlineBytesMax) writer.raw(loadedData);
+    if (acl !== openAcl && acl.length <= inlineBytesMax) writer.raw(acl.load());
+    if (loadedData) writer.raw(loadedData);
   },
 };
 
@@ -260,9 +280,11 @@ function totals(key: ByteText, flags: number, dataBytes: number, aclBytes: numbe
 }
 
 function encoded(entries: readonly AclEntry[]): Acl {
-  return { entries, bytes: new Uint8Array(encodeRow(aclFormat, entries)) };
+  const bytes = new Uint8Array(encodeRow(aclFormat, entries));
+  return new Acl(bytes.length, bytes, entries);
 }
 
-function decoded(bytes: Uint8Array): Acl {
-  return { entries: decodeRow(aclFormat, bytes), bytes };
+/** A function of its own, because a closure in `decodeZnode` would keep the row in memory. */
+function longAclLoader(key: ByteText, readLong: ReadLong): () => Uint8Array {
+  return () => new Uint8Array(readLong(table.znodeAcls, key));
 }

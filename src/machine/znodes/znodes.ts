@@ -46,7 +46,6 @@ import {
   applyOp,
   ephemeralLoadMax,
   eventType,
-  LongAcls,
   remove,
   type WriteContext,
   type ZnodeEvent,
@@ -211,7 +210,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
   }
 
   /** A lease has ended. If it was a session, one zxid ends it and deletes its ephemeral nodes. Only
-   * an imported session can have too many for that. */
+   * an imported session can have too many for that, or one below very many long ACLs. */
   release(lease: LeaseId): void {
     const session = this.sessions.get(lease);
     if (session !== undefined) this.#end(session, ephemeralLoadMax);
@@ -373,7 +372,6 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
         isFull,
         scans,
         authChars: { left: authCharsMax },
-        longAcls: new LongAcls(),
         session,
         isPermitted,
         events: [],
@@ -395,7 +393,6 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
       isFull: false,
       scans: { left: measuredPerCommandMax },
       authChars: { left: 0 },
-      longAcls: new LongAcls(),
       session: { id: 0, identities: isSuper ? [{ scheme: 'super', id: '' }] : [] },
       isPermitted: null,
       events: [],
@@ -445,19 +442,22 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     return load;
   }
 
-  /** Deletes nodes without children, with one zxid, until their `loadOf` has reached `loadMax`.
+  /** Deletes nodes without children, with one zxid, until their `loadOf` has reached `loadMax`, or
+   * the long ACLs of their parents have: a watcher of a parent is checked against its ACL.
    * @returns that load */
   #remove(paths: Iterable<string>, loadMax: number): number {
     const context = { tree: this.#tree, zxid: this.#zxid + 1, events: [] };
-    let load = 0;
+    let [load, parentsLoad, lastParent] = [0, 0, ''];
     for (const path of paths) {
       const node = this.#tree.find(path) as Znode;
-      remove(context, node);
+      const parent = remove(context, node);
       load += loadOf(path, node.acl);
-      if (load >= loadMax) break;
+      if (parent.path !== lastParent) parentsLoad += loadOf('', parent.acl) - 1;
+      lastParent = parent.path;
+      if (Math.max(load, parentsLoad) >= loadMax) break;
     }
     this.#commit(context);
-    return load;
+    return Math.max(load, parentsLoad);
   }
 
   #commit({ zxid, events }: Pick<WriteContext, 'zxid' | 'events'>): void {

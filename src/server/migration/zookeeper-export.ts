@@ -89,7 +89,7 @@ function* nodesOf(tree: ReadableTree): Generator<readonly [Znode, number]> {
   const numbers = new Map<string, number>();
   let last = 0;
   for (const node of tree.all()) {
-    const digest = createHash('sha256').update(node.acl.bytes).digest('base64');
+    const digest = createHash('sha256').update(node.acl.load()).digest('base64');
     if (!numbers.has(digest)) numbers.set(digest, ++last);
     yield [node, numbers.get(digest) as number];
     if (numbers.size === knownAclsMax) numbers.clear();
