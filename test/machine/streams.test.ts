@@ -95,7 +95,7 @@ test('retention by records keeps the newest, from within a batch too', () => {
   const bench = new StreamBench();
   bench.add(6);
   bench.retain({ recordsMax: 4 });
-  assert.equal(bench.bounds, [1, 7], 'what is over goes with the next append');
+  assert.equal(bench.bounds, [3, 7], 'what is over goes at once: a full store accepts no append');
   bench.add(1);
   assert.equal(bench.bounds, [4, 8]);
   bench.add(9);
@@ -188,7 +188,7 @@ test('a reading is due after a hundredth of the shortest age limit, and never wi
 test('streams without an age limit are not touched by time', () => {
   const bench = new StreamBench();
   bench.add(3);
-  bench.retain({ recordsMax: 2 });
+  bench.retain({ recordsMax: 3 });
   bench.pass(2 ** 40);
   assert.equal(bench.bounds, [1, 4]);
   bench.retain({ ageMillisMax: 1000 });

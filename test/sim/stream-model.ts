@@ -137,9 +137,13 @@ export class StreamModel {
       this.#bytes += text.length;
     }
     this.fence = Math.max(this.fence, conditions?.fence ?? 0);
+    this.#retain(index);
+  }
+
+  #retain(index: Index): void {
     const { recordsMax, bytesMax } = this.retention;
     if (recordsMax !== null) this.#trim(index, this.nextSeq - recordsMax);
-    if (bytesMax !== null) {
+    if (bytesMax !== null && this.#marks.length > 0) {
       const within = this.#marks.find(({ bytes }) => this.#bytes - bytes <= bytesMax);
       this.#trim(index, (within ?? (this.#marks.at(-1) as Mark)).seq);
     }
@@ -189,6 +193,7 @@ export class StreamModel {
         const { recordsMax, bytesMax, ageMillisMax } = change;
         if ([recordsMax, bytesMax, ageMillisMax].includes(0)) return { code: 'BAD_REQUEST' };
         this.retention = { recordsMax, bytesMax, ageMillisMax };
+        this.#retain(index);
         return null;
       }
     }

@@ -57,7 +57,7 @@ export interface WriteOnce {
   readonly write: WriteOp;
 }
 
-/** How much a stream keeps; null: no such limit. The next append deletes what exceeds a limit; time
+/** How much a stream keeps; null: no such limit. What exceeds a limit is deleted at once; time
  * checkpoints in the log delete what is too old. Bytes are counted in intervals of less than a
  * second and, except for their last entry, less than 64 KiB and 1000 records. */
 export interface Retention {

@@ -139,7 +139,7 @@ export class Stream {
     assert(!this.views.isSealed, 'a sealed view takes no record');
     const seq = this.#runs.append(index, records);
     this.#marks.append(seq, timeMillis, bytes);
-    if (this.#retention !== unlimited) this.#retain(index);
+    if (this.#retention !== unlimited) this.retain(index);
     return seq;
   }
 
@@ -216,10 +216,19 @@ export class Stream {
     return { recordIndex: (this.locate(beforeSeq - 1, 1)[0] as RecordPlace).index, index };
   }
 
-  /** Sets how much it keeps. It applies with the next append or time checkpoint. */
+  /** Sets how much it keeps. It deletes nothing yet. */
   setRetention({ recordsMax, bytesMax, ageMillisMax }: Retention): void {
     const isNone = recordsMax === null && bytesMax === null && ageMillisMax === null;
     this.#retention = isNone ? unlimited : { recordsMax, bytesMax, ageMillisMax };
+  }
+
+  /** Deletes the records beyond its limits of number and size. */
+  retain(index: Index): void {
+    const { recordsMax, bytesMax } = this.#retention;
+    if (recordsMax !== null) this.trim(this.nextSeq - recordsMax, index);
+    if (bytesMax !== null && this.#marks.bytes > bytesMax) {
+      this.trim(this.#marks.firstWithin(bytesMax), index);
+    }
   }
 
   /** See `OffsetIndex.locate`. */
@@ -299,13 +308,5 @@ export class Stream {
     this.#lastKeyedSeq = row.lastKeyedSeq;
     this.#lastDelayedSeq = row.lastDelayedSeq;
     this.#lastTrim = row.lastTrim;
-  }
-
-  #retain(index: Index): void {
-    const { recordsMax, bytesMax } = this.#retention;
-    if (recordsMax !== null) this.trim(this.nextSeq - recordsMax, index);
-    if (bytesMax !== null && this.#marks.bytes > bytesMax) {
-      this.trim(this.#marks.firstWithin(bytesMax), index);
-    }
   }
 }

@@ -184,6 +184,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
         return this.trim(stream.name, change.beforeSeq, index);
       case 'setRetention':
         stream.setRetention(change);
+        stream.retain(index);
         if (change.ageMillisMax === null) this.#aging.delete(stream.name);
         else this.#ages(stream.name, change.ageMillisMax);
         return;
