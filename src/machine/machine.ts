@@ -404,6 +404,11 @@ export class Machine {
     return this.#parts.store.historyBytes;
   }
 
+  /** Estimated memory that the keys and their history take, bytes. */
+  get keyHeapBytes(): number {
+    return this.#parts.store.heapBytes;
+  }
+
   /** The limit of `keyHistoryBytes`. */
   get keyHistoryBytesMax(): number {
     return this.#parts.store.historyBytesMax;

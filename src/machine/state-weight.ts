@@ -4,6 +4,7 @@
 
 import type { Command } from './commands/commands.js';
 import { type KeyOp, leavesOf } from './commands/key-commands.js';
+import { shortBoundBytesMax } from './keys/key-span.js';
 import type { StatePart, Weight } from './state-part.js';
 
 /** The sum of the weights of all parts. */
@@ -56,4 +57,16 @@ export function heapGrowthOf(
     default:
       return 0;
   }
+}
+
+/** The length of the long bounds in a command's deletions. A large deletion keeps its bounds in
+ * memory until it is compacted. */
+export function longBoundBytesOf(command: Command | KeyOp): number {
+  if (command.op === 'writeOnce') return longBoundBytesOf(command.write);
+  if (command.op === 'txn') {
+    return leavesOf(command).reduce((bytes, op) => bytes + longBoundBytesOf(op), 0);
+  }
+  if (command.op !== 'deleteRange' || command.end === null) return 0;
+  const { key, end } = command;
+  return Math.max(key.length, end.length) > shortBoundBytesMax ? key.length + end.length : 0;
 }

@@ -56,6 +56,34 @@ test('a large deletion stores none of the bounds that its client gave', () => {
   assert.equal('span' in entry && entry.span, { from: 'key 0', end: 'key 999\0' });
 });
 
+for (const start of ['k', '\xff'.repeat(300)]) {
+  test(`the deletion of long keys stores short bounds: ${start.length}`, () => {
+    for (const lease of [0, 1]) {
+      const store = new Store();
+      const { keys } = store;
+      for (const n of [1, 2, 3]) write(store, `${start}${n}`.padEnd(mebibyte / 2), 1, lease);
+      write(store, 'a', 1);
+      const heapBytes = keys.heapBytes;
+      if (lease === 0) keys.deleteSpan({ from: 'b', end: null });
+      else keys.deleteLeaseKeys(lease);
+      keys.commit();
+      assert.ok(keys.heapBytes < heapBytes + 2000, `${keys.heapBytes} bytes`);
+      assert.equal([liveKeys(store), store.changes(keys.revision).length], [['a'], 3]);
+      assert.is(rowsLeft(store), rowsLeft(filled(3)));
+    }
+  });
+}
+
+test('small deletions make no sections, even after a command has deleted many names', () => {
+  const store = filled(1000);
+  const { keys } = store;
+  write(store, 'z'.repeat(mebibyte), 1);
+  keys.deleteSpan({ from: 'z', end: null });
+  const heapBytes = keys.heapBytes;
+  for (let i = 100; i < 1000; i += 5) keys.deleteSpan({ from: `key ${i}`, end: `key ${i}.` });
+  assert.ok(keys.heapBytes < heapBytes + 2000, `${keys.heapBytes} bytes`);
+});
+
 const deletions: Readonly<Record<string, (store: Store) => number>> = {
   'a range': ({ keys }) => keys.deleteSpan({ from: 'key 1', end: 'key 5' }),
   'a lease': ({ keys }) => keys.deleteLeaseKeys(1).count,
@@ -81,6 +109,8 @@ for (const [name, deletion] of Object.entries(deletions)) {
       later.map(({ key }) => key),
       gone,
     );
+    const others = store.keys.deleteSpan({ from: 'key 5', end: null });
+    assert.is(liveKeys(store).length, 6000 - count + 600 - others);
   });
 }
 

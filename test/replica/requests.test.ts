@@ -30,7 +30,7 @@ class Stage {
   reach = Number.POSITIVE_INFINITY;
   hasLink = true;
   gated: ErrorInfo | null = null;
-  quota: Admission = { ok: true, value: null };
+  quota: Admission = { ok: true, value: {} };
   readonly requests: Requests;
 
   constructor() {
@@ -118,7 +118,7 @@ test('a leader that takes no commands takes those that pass', () => {
 test('memory that a command has reserved is released once, when it is answered', () => {
   const stage = inLog();
   let releases = 0;
-  stage.quota = { ok: true, value: () => void releases++ };
+  stage.quota = { ok: true, value: { release: () => void releases++ } };
   stage.execute();
   assert.is(releases, 0);
   stage.requests.stop({ code: 'STOPPING', message: 'stopping' });

@@ -16,6 +16,7 @@ import {
 } from '../../src/replica/health/state-quota.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, text } from '../machine/fixtures.js';
+import { remove, txn } from '../machine/key-ops.js';
 import { consume, replyOf, untagged, type Way, waysToStore } from '../machine/ways-to-store.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
@@ -59,8 +60,9 @@ class Stage {
     const admission = this.quota.admit(encoded);
     if (!admission.ok) return false;
     this.admittedBytes += encoded.length;
-    admission.value?.();
-    return this.bench.apply(untagged(order)).kind !== 'refused';
+    const { release, command = encoded } = admission.value;
+    release?.();
+    return this.bench.apply(decodeCommand(command)).kind !== 'refused';
   }
 }
 
@@ -155,6 +157,18 @@ test('a consumer can begin to empty a queue that has filled the quota', () => {
   assert.is(stage.validate(put), null);
 });
 
+test('groups that exist do not multiply the size of a full store', () => {
+  const stage = new Stage(small);
+  const groups = ['a', 'b', 'c'];
+  const delayed = { ...append, records: Array(5000).fill(text('')), delayMillis: 1e6 };
+  stage.execute({ op: 'grantLease', lease: 1, ttlMillis: 1000 });
+  for (const group of groups) assert.ok(stage.execute(consume(group, 0)));
+  while (stage.execute(delayed));
+  for (const group of groups) stage.execute({ ...consume(group, 1), returned: [1] });
+  const { total } = stage.bench.machine.weigh().now;
+  assert.ok(total < 2 * small.total, `${total} bytes`);
+});
+
 const grant: Command = { op: 'grantLease', tag: null, lease: 0, ttlMillis: 60_000 };
 
 test('the heap has a bound of its own, and without bounds nothing is said', () => {
@@ -209,7 +223,7 @@ for (const [name, commandOf] of Object.entries(bursts)) {
       for (const [at, admission] of admissions.entries()) {
         if (!admission.ok) continue;
         stage.bench.apply(commands[at] as Command);
-        admission.value?.();
+        admission.value.release?.();
       }
     }
     const used = stage.quota.usages()[0]?.used ?? 0;
@@ -246,6 +260,31 @@ test('a full store keeps a small history, and a large deletion alone ends the al
   bench.apply(deletion);
   for (let tick = 0; tick < 20; tick++) stage.validate(put);
   assert.equal([stage.validate(put), stage.quota.line], [null, null]);
+});
+
+test('when the memory is full, a deletion must have short bounds', () => {
+  const stage = new Stage({ total: 0, heap: 10_000 });
+  const long = 'k'.repeat(1000);
+  const deletions = [remove(`${long}..z`), txn([], [remove(`a..${long}`)]), remove(long), deletion];
+  const answers = () => deletions.map((order) => stage.validate(untagged(order)));
+  assert.equal(answers(), [null, null, null, null]);
+  for (let i = 0; i < 100; i++) stage.bench.apply(grant);
+  assert.equal(answers(), ['STATE_FULL', 'STATE_FULL', null, null]);
+});
+
+test('deleted long keys that fill the memory are compacted', () => {
+  const stage = new Stage({ total: 0, heap: 1_000_000 });
+  const { machine } = stage.bench;
+  for (let n = 0; stage.validate(put) === null; n++) {
+    const key = 'k'.repeat(100_000) + n;
+    stage.bench.put(key, '');
+    stage.bench.apply(untagged(remove(key)));
+  }
+  for (let tick = 0; tick < 10; tick++) {
+    stage.validate(put);
+    while (machine.sweep());
+  }
+  assert.is(stage.validate(put), null);
 });
 
 test.run();

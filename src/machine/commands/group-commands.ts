@@ -43,6 +43,8 @@ export interface Consume extends GroupName {
   readonly trims: boolean;
   /** The most records to deliver; more than `deliveredAtOnceMax` (base/limits) are never sent. */
   readonly limit: number;
+  /** The leader sets it while the quota is reached: see `openAtLimitMax`. @default false */
+  readonly isFull?: boolean | undefined;
 }
 
 /** Deletes a group, but no record. NOT_FOUND if it does not exist. */

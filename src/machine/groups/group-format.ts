@@ -7,6 +7,7 @@ import { leasesPerCommandMax } from '../../base/limits.js';
 import {
   flag,
   list,
+  maybe,
   numbers,
   optional,
   record,
@@ -40,6 +41,7 @@ const commands: CommandFormats<GroupCommand> = {
       retries: list(u16, retry, leasesPerCommandMax, 'retries'),
       trims: flag,
       limit: u64,
+      isFull: maybe(flag),
     }),
   },
   deleteGroup: { code: 31, weight: 'frees', body: record({ tag: sessionTag, ...names }) },

@@ -33,8 +33,8 @@ import { Holders } from './holders.js';
 /** The most delayed or trimmed records that one command passes: some milliseconds of work. */
 const passedAtOnceMax = 2000;
 
-/** For a user at the limit of stored bytes, a group opens no more records than this. So the user
- * can empty a queue, but not multiply its size by the number of groups. */
+/** At the quota, and for a user at the limit of stored bytes, a group opens no more records than
+ * this. So a queue can be emptied, but its size not multiplied by the number of groups. */
 export const openAtLimitMax = 100;
 
 /** The parts of the machine that groups use. */
@@ -70,7 +70,9 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
 
   /** @param isAtLimit the caller has reached the limit of stored bytes */
   apply(meta: ApplyMeta, command: GroupCommand, isAtLimit = false): Reply {
-    if (command.op === 'consume') return this.#consume(meta, command, isAtLimit);
+    if (command.op === 'consume') {
+      return this.#consume(meta, command, isAtLimit || command.isFull === true);
+    }
     const group = this.#find(command);
     if (group === undefined) return refusedWith(meta, noGroup(command));
     this.#delete(group);
@@ -244,7 +246,7 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
     const group = this.#find(command);
     if (isAtLimit && group === undefined) {
       const isFirst = !this.#byStream.has(stream) && this.#parts.streams.find(stream) !== undefined;
-      if (!isFirst) return atLimit('no further group');
+      if (!isFirst) return atLimit(command, 'no further group');
     }
     if (limit === 0 || acknowledged.length + returned.length + retries.length > 0) return null;
     if (this.#holders.roomOf(lease) === 0) {
@@ -253,7 +255,9 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
     }
     if (!isAtLimit || group === undefined || group.openCount < openAtLimitMax) return null;
     const canProceed = group.ready.size > 0 || group.delayed.first < this.#endsOf(stream).firstSeq;
-    return canProceed ? null : atLimit(`at most ${openAtLimitMax} open records in a group`);
+    return canProceed
+      ? null
+      : atLimit(command, `at most ${openAtLimitMax} open records in a group`);
   }
 
   #takeResults(group: Group, { lease, acknowledged, returned, retries }: Consume): void {
@@ -427,9 +431,11 @@ function noGroup({ stream, group }: GroupName): ErrorInfo {
   return { code: 'NOT_FOUND', message: `the stream "${stream}" has no group "${group}"` };
 }
 
-function atLimit(allowed: string): ErrorInfo {
-  const todo = 'delete some data, or raise it with quorate user limit';
-  const message = `this user has reached the limit of stored bytes, and gets ${allowed}: ${todo}`;
+function atLimit({ isFull }: Consume, allowed: string): ErrorInfo {
+  const message = isFull
+    ? `the data has reached its limit, which allows ${allowed}: delete some data`
+    : `this user has reached the limit of stored bytes, and gets ${allowed}: delete some data, ` +
+      'or raise it with quorate user limit';
   return { code: 'STATE_FULL', message };
 }
 

@@ -19,6 +19,7 @@ import { type Rows, rowsIn } from '../store/rows.js';
 import { numberInKey, numberKey, table, withPrefix } from '../store/tables.js';
 import { liveOf, type StoredVersion } from './key-index.js';
 import type { KeyTotals } from './key-sections.js';
+import type { KeySpan } from './key-span.js';
 import { type KeyVersion, readVersion, writeVersion } from './key-version.js';
 import { RecentlyUsed } from './recently-used.js';
 
@@ -44,8 +45,8 @@ export interface LargeDeletion extends Readonly<KeyTotals> {
   readonly position: number;
   readonly modRevision: number;
   readonly subRevision: number;
-  /** From the first deleted key to just behind the last. */
-  readonly span: { readonly from: ByteText; readonly end: ByteText };
+  /** See `spanAround`. */
+  readonly span: KeySpan;
   /** Not 0: only the keys of this lease were deleted. */
   readonly lease: LeaseId;
 }
@@ -282,7 +283,7 @@ function writeDeletion(writer: ByteWriter, deletion: LargeDeletion): void {
   const { from, end } = deletion.span;
   writer.u8(entryKind.deletion);
   writeKey(writer, from);
-  writeKey(writer, end);
+  writeKey(writer, end ?? '');
   writer.i64(deletion.lease);
   for (const name of deletionNumbers) writer.varint(deletion[name]);
 }
@@ -303,7 +304,7 @@ function readEntry(reader: ByteReader): HistoryEntry {
   const kind = reader.u8();
   const key = readKey(reader);
   if (kind === entryKind.deletion) {
-    const span = { from: key, end: readKey(reader) };
+    const span = { from: key, end: readKey(reader) || null };
     const lease = reader.i64();
     const numbers = Object.fromEntries(deletionNumbers.map((name) => [name, reader.varint()]));
     return { ...(numbers as Record<(typeof deletionNumbers)[number], number>), span, lease };

@@ -6,6 +6,7 @@
 import { firstIndex } from '../../base/search.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { KeyRange } from '../commands/key-commands.js';
+import { table, withPrefix } from '../store/tables.js';
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
 export interface KeySpan {
@@ -18,6 +19,22 @@ export function spanOf({ key, end }: KeyRange): KeySpan {
   const from = byteText(key);
   if (end === null) return { from, end: `${from}\0` };
   return { from, end: end.length === 0 ? null : byteText(end) };
+}
+
+/** A bound up to this length takes little more memory than the section that it begins, bytes. */
+export const shortBoundBytesMax = 256;
+
+/**
+ * A span inside `asked` that contains the keys from `first` to `last`. A large deletion keeps its
+ * bounds, so each is no longer than its key, and either short or no longer than the asked one.
+ */
+export function spanAround(first: ByteText, last: ByteText, asked: KeySpan): KeySpan {
+  // Not a slice, which would keep all of a long key in memory.
+  const cut = (key: ByteText, bound: ByteText | null): ByteText =>
+    ` ${key.slice(0, Math.max(shortBoundBytesMax, bound?.length ?? 0))}`.slice(1);
+  const [from, head] = [cut(first, asked.from), cut(last, asked.end)];
+  if (head === last) return { from, end: `${head}\0` };
+  return { from, end: withPrefix(table.keys + head).end?.slice(1) || null };
 }
 
 /** Whether a span contains a key. */

@@ -26,7 +26,7 @@ import {
   type RangeTombstone,
   storedBytesOf,
 } from './key-sections.js';
-import type { KeySpan } from './key-span.js';
+import { type KeySpan, spanAround } from './key-span.js';
 import { KeySweeper } from './key-sweeper.js';
 import {
   bytesOf,
@@ -58,8 +58,10 @@ export const usualSizes: KeySizes = {
   deletionKeys: 64,
 };
 
-/** A deletion is also large if the names of its command's deleted keys have more bytes. */
-const deletedNameBytesMax = 1024 * 1024;
+/** A deletion is also large if the names of its command's deleted keys have more bytes than the
+ * first number, and its own more than the second. Smaller ones are not worth their sections. */
+const commandNameBytesMax = 1024 * 1024;
+const deletionNameBytesMax = 8 * 1024;
 
 /** A revision is large if it has several changes, which together cost more than this, bytes. */
 const largeRevisionBytes = 1024 * 1024;
@@ -239,9 +241,8 @@ export class KeyValues {
     const isLarge = this.#index.hasMoreThan(asked, this.#fewKeysMax);
     const few = isLarge ? null : this.#deleteFew(this.reader.list(asked));
     if (few !== null) return few;
-    // The span is stored. The client's bounds may be far longer than any key, and count nowhere.
     const [first, last] = [this.#outerKey(asked, 'ascending'), this.#outerKey(asked, 'descending')];
-    const span = { from: first, end: `${last}\0` };
+    const span = spanAround(first, last, asked);
     const count = this.#deleteLarge({ span, lease: 0 }, (tombstone) =>
       this.#index.deleteAll(span, tombstone),
     );
@@ -475,13 +476,14 @@ export class KeyValues {
   #deleteFew(keys: Iterable<{ readonly key: ByteText } | null>): number | null {
     const countMax = this.#fewKeysMax;
     const few: ByteText[] = [];
-    let nameBytes = this.#deletedNameBytes;
+    const bytesMax = Math.max(deletionNameBytesMax, commandNameBytesMax - this.#deletedNameBytes);
+    let nameBytes = 0;
     for (const each of keys) {
       if (each === null) continue;
       nameBytes += each.key.length;
-      if (few.push(each.key) > countMax || nameBytes > deletedNameBytesMax) return null;
+      if (few.push(each.key) > countMax || nameBytes > bytesMax) return null;
     }
-    this.#deletedNameBytes = nameBytes;
+    this.#deletedNameBytes += nameBytes;
     for (const key of few) this.delete(key);
     return few.length;
   }
@@ -500,7 +502,7 @@ export class KeyValues {
     }
     const { parts, last } = this.#prepared as LeaseDeletion;
     this.#prepared = null;
-    const span = { from: parts[0]?.first ?? last, end: `${last}\0` };
+    const span = spanAround(parts[0]?.first ?? last, last, { from: '', end: null });
     const index = this.#index;
     return this.#deleteLarge({ span, lease }, (tombstone) => {
       // The sweeper may have merged sections since the preparation, but only a write splits a part.

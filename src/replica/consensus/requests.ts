@@ -132,7 +132,7 @@ export class Requests {
     this.#clock = deps.clock;
     this.#port = deps.port;
     this.#gate = deps.gate;
-    this.#quota = deps.quota ?? (() => ({ ok: true, value: null }));
+    this.#quota = deps.quota ?? (() => ({ ok: true, value: {} }));
     this.#reach = deps.reach ?? (() => Number.POSITIVE_INFINITY);
   }
 
@@ -332,13 +332,13 @@ export class Requests {
   #propose(request: Request): void {
     const admission = this.#quota(request.command);
     if (!admission.ok) return request.answer(admission);
-    const release = admission.value;
+    const { release, command = request.command } = admission.value;
     const ref = this.#refs.next();
-    this.#proposed.set(ref, release === null ? request : releasing(request, release));
+    this.#proposed.set(ref, release === undefined ? request : releasing(request, release));
     this.#driver.propose({
       ref,
       timeMillis: Math.floor(this.#clock.wallMillis()),
-      data: request.command,
+      data: command,
       // ZooKeeper's clients read from their own server, and expect the writes of others there.
       isUrgent: request.command[0] === commandFormats.writeZnodes.code,
     });

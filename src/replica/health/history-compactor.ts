@@ -1,7 +1,7 @@
 /**
- * Compacts the history of keys when the quota or the disk runs short. The retention (`history-mib`)
- * is one number for the whole cluster, and may be too much for a small disk. Every member checks
- * its own space, and sends its compaction through the leader.
+ * Compacts the history of keys when the quota, the disk or the memory runs short. The retention
+ * (`history-mib`) is one number for the whole cluster, and may be too much for a small disk. Every
+ * member checks its own space, and sends its compaction through the leader.
  *
  * Invariant: while there is space, or the history is a small part of the data, it compacts nothing.
  */
@@ -22,13 +22,16 @@ const leftShare = 0.5;
 const historyShareMin = 0.1;
 const historyBytesMin = mebibyte;
 
+/** It is worth one for the memory if the keys take this share of it. */
+const heapShareMin = 0.25;
+
 /** Time after a compaction that failed, milliseconds. */
 const retryMillis = 1000;
 
 export interface HistoryCompactorDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly machine: Pick<Machine, 'revision' | 'keyChanges' | 'keyHistoryBytes'>;
+  readonly machine: Pick<Machine, 'revision' | 'keyChanges' | 'keyHistoryBytes' | 'keyHeapBytes'>;
   readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
 }
 
@@ -49,10 +52,20 @@ export class HistoryCompactor {
    * @param leftBytes how much more the quota and the disk allow
    */
   check(usedBytes: number, leftBytes: number): void {
+    const historyBytes = this.#deps.machine.keyHistoryBytes;
+    const isLarge = historyBytes >= Math.max(historyBytesMin, usedBytes * historyShareMin);
+    if (isLarge && leftBytes < historyBytes * leftShare) this.#compact();
+  }
+
+  /** Like `check`, when the state in memory has reached its limit. The sections of deleted keys
+   * stay there until their deletion is compacted, and those of long keys are large. */
+  heapFull(limitBytes: number): void {
+    if (this.#deps.machine.keyHeapBytes >= limitBytes * heapShareMin) this.#compact();
+  }
+
+  #compact(): void {
     const { clock, log, machine, execute } = this.#deps;
     const historyBytes = machine.keyHistoryBytes;
-    const isLarge = historyBytes >= Math.max(historyBytesMin, usedBytes * historyShareMin);
-    if (!isLarge || leftBytes >= historyBytes * leftShare) return;
     const { compactedRevision } = machine.keyChanges;
     if (compactedRevision === machine.revision || compactedRevision < this.#compacted) return;
     if (clock.monotonicMillis() < this.#checkAt) return;

@@ -16,11 +16,12 @@ import type { Usage } from '../../base/usage.js';
 import type { CommandWeight } from '../../machine/command-format.js';
 import type { Command } from '../../machine/commands/commands.js';
 import { weightOf } from '../../machine/formats.js';
+import { shortBoundBytesMax } from '../../machine/keys/key-span.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Weight } from '../../machine/state-part.js';
-import { heapGrowthOf, type StateWeight } from '../../machine/state-weight.js';
+import { heapGrowthOf, longBoundBytesOf, type StateWeight } from '../../machine/state-weight.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
-import { decodeCommand } from '../../wire/log/command-codec.js';
+import { decodeCommand, encodeCommand } from '../../wire/log/command-codec.js';
 import type { Outcome } from '../api.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
 
@@ -54,21 +55,32 @@ export interface StateQuotaDeps extends HistoryCompactorDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly machine: HistoryCompactorDeps['machine'] &
-    Pick<Machine, 'weigh' | 'stream' | 'groups' | 'isRepeat' | 'idempotencyBytes'>;
+    Pick<Machine, 'weigh' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
   /** The last known figures; null: unknown. @default unknown */
   readonly diskSpace?: () => DiskSpace | null;
 }
 
-/** Whether a command may be proposed. If it has reserved memory, the value is a function that
- * releases it: call it once, when the command is answered. */
-export type Admission = Outcome<(() => void) | null>;
+/** Whether a command may be proposed. */
+export type Admission = Outcome<{
+  /** Releases the memory that it has reserved. Call it once, when the command is answered. */
+  readonly release?: () => void;
+  /** What to propose instead. */
+  readonly command?: Uint8Array;
+}>;
 
-const admitted: Admission = { ok: true, value: null };
+const admitted: Admission = { ok: true, value: {} };
 
 const overloaded: ErrorInfo = {
   code: 'OVERLOADED',
   message: 'the writes in progress may fill the memory; try again shortly',
   retryAfterMillis: 50,
+};
+
+const noBounds: ErrorInfo = {
+  code: 'STATE_FULL',
+  message:
+    'the data in memory has reached its limit, and the bounds of a deletion take memory: delete ' +
+    `single keys, or ranges with bounds of at most ${shortBoundBytesMax} bytes`,
 };
 
 const tooManyReplies: ErrorInfo = {
@@ -121,11 +133,15 @@ export class StateQuota {
     const command = decoded(encoded);
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
     if (command === null) return admitted;
-    if (weightOf(command, hasStream) !== 'adds' && !this.#addsFurtherGroup(command))
-      return admitted;
-    const bytes = heapGrowthOf(command, hasStream);
+    if (command.op === 'consume' && this.isFull) {
+      // It cannot be refused, because it may empty a queue. Only the machine knows what it adds.
+      return { ok: true, value: { command: encodeCommand({ ...command, isFull: true }) } };
+    }
+    const adds = weightOf(command, hasStream) === 'adds';
+    const bytes = longBoundBytesOf(command) + (adds ? heapGrowthOf(command, hasStream) : 0);
+    if (!adds && bytes === 0) return admitted;
     const heap = bytes === 0 ? 0 : this.#measure().heap;
-    const error = this.#validate(command, heap);
+    const error = adds ? this.#validate(command, heap) : heap < this.#bounds.heap ? null : noBounds;
     if (error !== null) {
       // A repeat stores nothing, and its client must learn that the first write was applied.
       if (command.op === 'writeOnce' && this.#deps.machine.isRepeat(command)) return admitted;
@@ -138,7 +154,7 @@ export class StateQuota {
     const release = (): void => {
       this.#reservedBytes -= bytes;
     };
-    return { ok: true, value: release };
+    return { ok: true, value: { release } };
   }
 
   /** Once a tick. */
@@ -147,7 +163,9 @@ export class StateQuota {
     const { log, diskSpace } = this.#deps;
     const { total, heap } = this.#measure();
     const freeBytes = diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
-    this.#history.check(total, Math.min(this.#limits().total - total, freeBytes));
+    const limits = this.#limits();
+    this.#history.check(total, Math.min(limits.total - total, freeBytes));
+    if (heap >= limits.heap) this.#history.heapFull(limits.heap);
     const isNear = this.#share >= (this.#isNear ? farShare : nearShare);
     const wasFull = this.isFull || (this.#wasFull && isNear);
     if (isNear === this.#isNear && wasFull === this.#wasFull) return;
@@ -182,13 +200,6 @@ export class StateQuota {
     return machine.idempotencyBytes < idempotencyShare * this.#limits().total
       ? null
       : tooManyReplies;
-  }
-
-  /** One group is enough to empty a queue. Each further one may keep a row for every record. */
-  #addsFurtherGroup(command: Command): boolean {
-    if (command.op !== 'consume' || command.createAt === null || !this.isFull) return false;
-    const { groups } = this.#deps.machine;
-    return groups.state(command) === null && groups.list(command.stream).length > 0;
   }
 
   /** The default follows the disk, so a volume that an operator enlarges needs no restart. */
