@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '39a44d94ce0791fc4c1adf12d5917e8ee93c5c08';
+const pinnedCommit = '156b9d144a82a64a75cbf48dac3672db495f044f';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
