@@ -237,7 +237,9 @@ const texts = {
   },
   heap: {
     what: 'the data in memory',
-    todo: 'delete leases, streams or groups, or restart all servers with a higher memory-bytes-max',
+    todo:
+      'delete leases, streams, groups or very long keys, or restart all servers with a higher ' +
+      'memory-bytes-max',
   },
 } as const;
 
