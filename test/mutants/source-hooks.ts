@@ -22,9 +22,9 @@ interface Loaded {
 
 let patches: readonly SourcePatch[] = [];
 
-/** Node calls this once, with what `register` was given. */
+/** Node calls this for each `register`, with what that was given. All share this module. */
 export function initialize(given: readonly SourcePatch[]): void {
-  patches = given;
+  patches = [...patches, ...given];
 }
 
 /** Node calls this for every module. */
