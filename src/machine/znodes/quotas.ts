@@ -18,10 +18,6 @@ const measuredMax = 1000;
 /** One command sets no further quota after it has scanned this many rows. */
 export const measuredPerCommandMax = 100 * measuredMax;
 
-/** Only this much of a node is read, bytes, and nothing of one whose data is not loaded with it.
- * zkCli writes less than 150. */
-const textBytesMax = 256;
-
 /** A change of usage: nodes, and bytes of data. */
 export interface Growth {
   readonly count: number;
@@ -94,9 +90,10 @@ function quotaOf(tree: QuotaTree, path: string) {
   return nearest && stats ? { ...nearest, stats } : null;
 }
 
-/** Reads a number from a text such as `count=5,bytes=-1=;byteHardLimit=9`; −1: there is none. */
+/** Reads a number from a text such as `count=5,bytes=-1=;byteHardLimit=9`; −1: there is none.
+ * Long data, which is not loaded with its node, has none: zkCli writes less than 150 bytes. */
 function numberIn({ loadedData: data }: Znode, name: string): number {
-  const pairs = data ? byteText(data.subarray(0, textBytesMax)).split(/[,;]/) : [];
+  const pairs = data ? byteText(data).split(/[,;]/) : [];
   const number = Number(pairs.find((pair) => pair.startsWith(`${name}=`))?.split('=')[1] || -1);
   return Number.isInteger(number) ? number : -1;
 }
