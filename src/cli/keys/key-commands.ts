@@ -4,6 +4,7 @@
 
 import { formatLeaseId, type LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
+import { decodeUtf8 } from '../../base/utf8.js';
 import type {
   GetOptions,
   KeyEvent,
@@ -31,7 +32,7 @@ import { CommandError, UsageError } from '../base/faults.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { fileBytes } from '../text/input.js';
 import { shownData, shownKey } from '../text/notation.js';
-import { jsonBytes, terminalText, textOf } from '../text/printable.js';
+import { jsonBytes, terminalText } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 type KeyValue = RangeRead['keys'][number];
@@ -352,7 +353,7 @@ export async function givenTransaction(
   argument: string | undefined,
   options: GlobalOptions,
 ): Promise<Transaction> {
-  const text = argument ?? textOf(await fileBytes('-', options, bytesMax));
+  const text = argument ?? decodeUtf8(await fileBytes('-', options, bytesMax));
   if (text === null) throw new UsageError('the transaction is not UTF-8');
   try {
     const revive = (name: string, value: unknown) =>

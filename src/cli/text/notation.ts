@@ -8,22 +8,23 @@
  * `dataOf` return these bytes.
  */
 
+import { decodeUtf8 } from '../../base/utf8.js';
 import { UsageError } from '../base/faults.js';
 import { argumentBytes } from './argument-bytes.js';
-import { printable, textOf } from './printable.js';
+import { printable } from './printable.js';
 
 const mark = 'base64:';
 
 /** A value or a record, for people. */
 export function shownData(bytes: Uint8Array): string {
-  const text = textOf(bytes);
+  const text = decodeUtf8(bytes);
   if (text === null) return encoded(bytes);
   return isPlain(text) && !text.startsWith('"') ? text : printable(JSON.stringify(text));
 }
 
 /** A key, for people and for all commands that take a key. */
 export function shownKey(bytes: Uint8Array): string {
-  const text = textOf(bytes);
+  const text = decodeUtf8(bytes);
   return text !== null && isPlain(text) ? text : encoded(bytes);
 }
 

@@ -4,16 +4,7 @@
  * a field whose name ends with `Base64`. Keys and values for people are in notation.ts.
  */
 
-const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-/** The text in the bytes, or null when they are not UTF-8. */
-export function textOf(bytes: Uint8Array): string | null {
-  try {
-    return strict.decode(bytes);
-  } catch {
-    return null;
-  }
-}
+import { decodeUtf8 } from '../../base/utf8.js';
 
 /** Text for a terminal: control characters, except tabs, as \u escapes. */
 export function printable(text: string): string {
@@ -25,14 +16,14 @@ export function printable(text: string): string {
 
 /** Data for a terminal: text with its line breaks, without the last one; or base64. */
 export function terminalText(bytes: Uint8Array): string {
-  const text = textOf(bytes);
+  const text = decodeUtf8(bytes);
   if (text === null) return `base64:${base64(bytes)}`;
   return text.replace(/\n$/, '').split('\n').map(printable).join('\n');
 }
 
 /** A field for JSON: `{name: text}`, or `{nameBase64: …}` for bytes that are not UTF-8. */
 export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
-  const text = textOf(bytes);
+  const text = decodeUtf8(bytes);
   return text === null ? { [`${name}Base64`]: base64(bytes) } : { [name]: text };
 }
 

@@ -5,6 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { passwordBytesMax } from '../../base/limits.js';
+import { decodeUtf8 } from '../../base/utf8.js';
 import type { Client } from '../../client/client.js';
 import {
   type Names,
@@ -24,7 +25,7 @@ import {
 import { CommandError, UsageError } from '../base/faults.js';
 import { fileBytes } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
-import { printable, textOf } from '../text/printable.js';
+import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 type Change = Parameters<Client['changeAuth']>[0];
@@ -135,7 +136,7 @@ async function withPassword(
 }
 
 async function read({ flags }: Run, file: string): Promise<string> {
-  const password = textOf(await fileBytes(file, flags))?.replace(/\r?\n$/, '') ?? '';
+  const password = decodeUtf8(await fileBytes(file, flags))?.replace(/\r?\n$/, '') ?? '';
   if (password !== '' && Buffer.byteLength(password) <= passwordBytesMax) return password;
   throw new UsageError(`a password has 1 to ${passwordBytesMax} bytes of UTF-8`);
 }
