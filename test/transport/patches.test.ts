@@ -5,8 +5,11 @@
  */
 
 import { readFileSync } from 'node:fs';
+import { yamux } from '@libp2p/yamux';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { quietLogger } from '../../src/transport/patches/quiet-logger.js';
+import { startServer } from './hostile-world.js';
 
 const patched: readonly (readonly [name: string, version: string, patches: string])[] = [
   ['libp2p', '3.3.11', 'gate/libp2p-node'],
@@ -29,5 +32,19 @@ for (const [name, version, patches] of patched) {
     }
   });
 }
+
+test('a transport does not start if it cannot limit the frames of Yamux', async () => {
+  const connection = Object.assign(new EventTarget(), { log: quietLogger.forComponent('test') });
+  const muxer = yamux({ enableKeepAlive: false })().createStreamMuxer(connection as never);
+  const prototype = Object.getPrototypeOf(muxer);
+  const { onData } = prototype;
+  prototype.onData = undefined;
+  try {
+    const outcome = await startServer('one').then(({ transport }) => transport.stop(), String);
+    assert.match(outcome ?? 'it started', /cannot limit the frames of this version/);
+  } finally {
+    prototype.onData = onData;
+  }
+});
 
 test.run();

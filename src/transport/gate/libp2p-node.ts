@@ -21,7 +21,7 @@ import { decodePeerKey } from '../api/peer-key.js';
 import { type CompleteOptions, socketBytesMax } from '../api/transport-options.js';
 import type { ClientAcceptor } from '../clients/client-acceptor.js';
 import { spareLengthErrors } from '../patches/length-decoder.js';
-import { yamuxInit } from '../patches/muxer-bounds.js';
+import { assertMuxerCanBeBounded, yamuxInit } from '../patches/muxer-bounds.js';
 import { quietLogger } from '../patches/quiet-logger.js';
 import { sharePort } from '../patches/shared-port.js';
 import type { InboundGate } from './inbound-gate.js';
@@ -68,6 +68,7 @@ export async function createServerNode(
   { acceptor, gater, unknownPeer, log }: ServerNodeParts,
 ): Promise<Libp2p> {
   const { handshakeMillisMax, stopMillisMax } = options;
+  assertMuxerCanBeBounded();
   spareLengthErrors();
   const guard = new NegotiationGuard({
     reported: (peer, reason) =>

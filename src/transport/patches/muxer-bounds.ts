@@ -3,9 +3,15 @@
  * claim to be longer than any window, which Yamux would store until memory is full; streams that
  * are opened and dropped without a request (measured: 24 bytes cost 75 µs); and replies to pings
  * that the other side never reads. No honest peer exceeds these limits.
+ *
+ * This is a defence, and uses internals of @libp2p/yamux (pinned). If they are missing, the
+ * transport does not start.
  */
 
 import type { MessageStream, Stream, StreamMuxer } from '@libp2p/interface';
+import { yamux } from '@libp2p/yamux';
+import { assert } from '../../base/assert.js';
+import { quietLogger } from './quiet-logger.js';
 
 /** Yamux streams of one connection in each direction: all channels, and a few more. */
 const streamsMax = 16;
@@ -40,6 +46,18 @@ interface Inside {
   readonly decoder?: { readonly buffer?: { readonly byteLength: number } };
 }
 
+/**
+ * Sets the limits on a muxer that carries nothing, so that a server fails at its start and not at
+ * each connection.
+ * @throws AssertionError if this version of Yamux lacks the internals.
+ */
+export function assertMuxerCanBeBounded(): void {
+  const log = quietLogger.forComponent('idle');
+  const connection = Object.assign(new EventTarget(), { log }) as unknown as MessageStream;
+  const muxer = yamux({ enableKeepAlive: false })().createStreamMuxer(connection);
+  boundMuxer(muxer, connection, () => {});
+}
+
 /** Sets the limits. `violated` is called synchronously, possibly again. */
 export function boundMuxer(
   muxer: StreamMuxer,
@@ -67,7 +85,10 @@ export function streamCounter(violated: (fault: Error) => void): (stream: Stream
 function boundFrames(muxer: Inside, violated: (fault: Error) => void): void {
   const onData = muxer.onData;
   const buffer = muxer.decoder?.buffer;
-  if (typeof onData !== 'function' || typeof buffer?.byteLength !== 'number') return;
+  assert(
+    typeof onData === 'function' && typeof buffer?.byteLength === 'number',
+    'cannot limit the frames of this version of @libp2p/yamux: install the pinned one with npm ci',
+  );
   const { maxStreamWindowSize } = yamuxInit.streamOptions;
   // Yamux's header is 12 bytes; 64 are more than enough.
   const bytesMax = maxStreamWindowSize + 64;
