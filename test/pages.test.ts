@@ -44,6 +44,18 @@ test('every link leads to a page and a heading that exist', () => {
   assert.is(dead.join('\n'), '');
 });
 
+test('the index of the decision records lists each one with its title', () => {
+  const index = readFileSync('docs/adr/README.md', 'utf8');
+  const records = readdirSync('docs/adr').filter((name) => /^(?!0000)\d{4}-/.test(name));
+  assert.ok(records.length > 50, `${records.length} records`);
+  const missing = records.filter((name) => {
+    const [, number, title] =
+      /^# (\d+): (.*)/.exec(readFileSync(`docs/adr/${name}`, 'utf8')) ?? [];
+    return !index.includes(`- [${number}](${name}) ${title}`);
+  });
+  assert.equal(missing, []);
+});
+
 test('a dead link is seen', () => {
   const text = '[a](GONE.md) [b](WALKS.md#gone) [c](#gone) [d](WALKS.md#an-append) [e](x:y)';
   assert.is(deadLinks('docs/ARCHITECTURE.md', text).length, 3);

@@ -9,7 +9,7 @@
  *
  * Invariant: a client that is reported as a holder had fewer than n keys before its own in the log,
  * and its key still existed.
- * Source: the recipes of ZooKeeper; docs/adr/0032-who-holds-a-lock-stands-first-in-a-line.md.
+ * Source: the recipes of ZooKeeper; docs/adr/0032-locks.md.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';

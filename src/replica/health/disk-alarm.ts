@@ -13,7 +13,7 @@
  * Invariants: the ordering rules (raft/effects.ts) hold unchanged, because the core only sees lost
  * appends. While the disk is full, no command starts a new segment: the reserve is for terms, votes
  * and a restart, which rewrites the last segment. Source:
- * docs/adr/0015-a-full-disk-is-ridden-out.md.
+ * docs/adr/0015-full-disk.md.
  */
 
 import type { Clock } from '../../base/clock.js';

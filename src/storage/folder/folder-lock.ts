@@ -7,7 +7,7 @@
  *
  * `lock/` contains the claim, which is two files: `ID.holder` and `ID.socket`. They are created in
  * another directory, which is then renamed to `lock`. That works only while `lock` is missing or
- * empty. Source: docs/adr/0041-the-lock-is-a-socket-in-the-folder.md.
+ * empty. Source: docs/adr/0041-data-directory-lock.md.
  */
 
 import { randomBytes } from 'node:crypto';

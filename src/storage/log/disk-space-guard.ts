@@ -8,7 +8,7 @@
  * write waits, so it does not flap when little space is free. The log repeats a write that found no
  * space with the same bytes at the same place; a part that was written before does not count. The
  * next segment is never created while the reserve becomes it. Source:
- * docs/adr/0015-a-full-disk-is-ridden-out.md.
+ * docs/adr/0015-full-disk.md.
  */
 
 import { assert } from '../../base/assert.js';
