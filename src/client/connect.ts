@@ -27,6 +27,8 @@ export type { Client };
  * @throws QuorateError BAD_REQUEST if an option is wrong; NO_LEADER if no server answered within
  *   `timeoutMillis`; WRONG_CLUSTER if only another cluster did; UNAUTHENTICATED if the password,
  *   the secret or a certificate is wrong or missing. If aborted, the signal's reason.
+ * @example
+ * const client = await connect({ targets: ['10.0.0.4:5555', '10.0.0.5:5555'] });
  */
 export async function connect(options?: ConnectOptions): Promise<Client> {
   const { server, secret, user, password, token, tls, signal, ...settings } =

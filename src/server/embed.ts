@@ -63,6 +63,9 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
  * Starts a server in this process.
  * @throws QuorateError BAD_REQUEST with all faults of the options, or the error of a failed start:
  * port taken, data folder unreadable, damaged, in use, or of another cluster or server.
+ * @example
+ * const server = await createServer({ listen: '127.0.0.1:0', mdns: false, data: 'data/test' });
+ * const client = await connect({ server });
  */
 export async function createServer(options: ServerOptions = {}): Promise<Server> {
   const { log, onFatal, secret, signal, ...settings } = take(anyOptions, options, 'options');

@@ -38,10 +38,14 @@ export abstract class GroupCalls extends LockCalls {
   readonly #closing = new AbortController();
 
   /**
-   * Runs `handler` for records of a stream, as one of the consumers of a group. The group is
-   * created if it does not exist. Each record is delivered at least once, to one consumer at a
-   * time. The call continues through outages, and resolves when `signal` is aborted or the client
-   * is closed. Rejects with NOT_FOUND if the group is deleted.
+   * Processes records of a stream, as one of the consumers of a group. The group is created if it
+   * does not exist. Each record is delivered at least once, to one consumer at a time. The call
+   * continues through outages, and resolves when `signal` is aborted or the client is closed.
+   * @param options the `stream` and the `group`, and how failed records are retried
+   * @param handler gets each record. If it returns, the record is acknowledged
+   * @throws NOT_FOUND if the group or its stream is deleted.
+   * @example
+   * await client.consume({ stream: 'jobs', group: 'workers' }, (job) => console.log(job.data));
    */
   async consume(options: ConsumeOptions, handler: JobHandler): Promise<void> {
     const read = takes.consume.options(options);
@@ -79,14 +83,26 @@ export abstract class GroupCalls extends LockCalls {
     failed.signal.throwIfAborted();
   }
 
-  /** The consumer groups of a stream, by name. */
+  /**
+   * Lists the consumer groups of a stream, by name.
+   * @example
+   * for (const { name, waiting } of await client.groups({ stream: 'jobs' })) {
+   *   console.log(name, waiting);
+   * }
+   */
   async groups(options?: StreamReadOptions): Promise<readonly GroupState[]> {
     const read = takes.groups.options(options);
     const { stream, consistency } = read;
     return (await this.ask({ type: 'groups', stream, consistency }, 'groups', read)).groups;
   }
 
-  /** Deletes a consumer group, but no record. Rejects with NOT_FOUND. */
+  /**
+   * Deletes a consumer group, but no record. Its consumers fail with NOT_FOUND.
+   * @param group its name
+   * @throws NOT_FOUND if it does not exist.
+   * @example
+   * await client.deleteGroup('workers', { stream: 'jobs' });
+   */
   deleteGroup(group: string, options?: StreamOptions): Promise<void> {
     return this.write(() => {
       const read = takes.deleteGroup.options(options);

@@ -61,7 +61,15 @@ interface Asking extends CallLimits {
 
 /** Calls about the key-value store. */
 export abstract class KeyCalls extends StreamCalls {
-  /** Reads a key; null if it does not exist. */
+  /**
+   * Reads a key.
+   * @param key text, which is sent as UTF-8, or bytes
+   * @returns null if the key does not exist
+   * @throws COMPACTED or FUTURE_REVISION if `revision` cannot be read.
+   * @example
+   * const pair = await client.get('config/colour');
+   * if (pair !== null) console.log(new TextDecoder().decode(pair.value), pair.modRevision);
+   */
   async get(key: Data, options?: GetOptions): Promise<KeyValue | null> {
     const one = { key: takes.get.key(key), end: null };
     const read = takes.get.options(options);
@@ -72,14 +80,27 @@ export abstract class KeyCalls extends StreamCalls {
     return keys[0] ?? null;
   }
 
-  /** Reads a range of keys, as many as one answer holds. */
+  /**
+   * Reads a range of keys, as many as one answer holds. `more` says whether there are others.
+   * @param keys a key, `{ prefix }` or `{ from, to }`
+   * @throws COMPACTED or FUTURE_REVISION if `revision` cannot be read.
+   * @example
+   * const { keys, more } = await client.range({ prefix: 'config/' }, { limit: 100 });
+   */
   async range(keys: Keys, options?: RangeOptions): Promise<RangeRead> {
     const read = takes.range.options(options);
     return await this.#range(rangeOp(takes.range.keys(keys), read), read);
   }
 
-  /** Returns all keys of a range, however many, as of one revision. Throws COMPACTED if that
-   * revision is compacted before the loop ends. */
+  /**
+   * Returns all keys of a range, however many, as of one revision.
+   * @param keys a key, `{ prefix }` or `{ from, to }`
+   * @throws COMPACTED if that revision is deleted before the loop ends.
+   * @example
+   * for await (const { key, value } of client.rangeAll({ prefix: 'config/' })) {
+   *   console.log(key, value);
+   * }
+   */
   rangeAll(keys: Keys, options?: RangeOptions): AsyncGenerator<KeyValue, void, undefined> {
     const read = takes.rangeAll.options(options);
     const op = rangeOp(takes.rangeAll.keys(keys), read);
@@ -87,8 +108,16 @@ export abstract class KeyCalls extends StreamCalls {
     return this.#pages(op, read);
   }
 
-  /** Writes a key; `value: null` keeps its value. Rejects with CONFLICT if the condition does not
-   * hold, LEASE_NOT_FOUND, or NOT_FOUND if there is no value or lease to keep. */
+  /**
+   * Writes a key.
+   * @param key 1 byte to 2 MiB
+   * @param value at most 1 MiB, unless the servers allow more; null keeps the value
+   * @throws CONFLICT if `expectedModRevision` does not hold; FENCED if the `fence` is lost;
+   *   LEASE_NOT_FOUND; NOT_FOUND if there is no value or lease to keep.
+   * @example
+   * const { revision } = await client.put('config/colour', 'blue');
+   * await client.put('config/colour', 'red', { expectedModRevision: revision });
+   */
   put(key: Data, value: Data | null, options?: PutOptions): Promise<PutResult> {
     return this.write(() => {
       const read = takes.put.options(options);
@@ -98,9 +127,15 @@ export abstract class KeyCalls extends StreamCalls {
     });
   }
 
-  /** Adds to the whole number that a key contains as decimal text, and resolves with the sum. A key
-   * that does not exist counts as 0. The key keeps its lease. Rejects with CONFLICT if it contains
-   * something else. */
+  /**
+   * Adds to the whole number that a key contains as decimal text. The key keeps its lease.
+   * @param key counts as 0 if it does not exist
+   * @param amount a whole number, which may be negative
+   * @returns the sum
+   * @throws CONFLICT if the key contains something else; FENCED if the `fence` is lost.
+   * @example
+   * const callsThisSecond = await client.add('calls/ann', 1, { ttlMillis: 1000 });
+   */
   add(key: Data, amount: number, options?: AddOptions): Promise<number> {
     return this.write(() => {
       const read = takes.add.options(options);
@@ -110,8 +145,14 @@ export abstract class KeyCalls extends StreamCalls {
     });
   }
 
-  /** Creates a new key: `prefix` and a number, greater than in all keys created this way before.
-   * With a `lease`, the key is deleted when the lease ends. */
+  /**
+   * Creates a new key that ends in a number, greater than in all keys created this way before.
+   * @param prefix the beginning of the key
+   * @param value as for `put`
+   * @throws LEASE_NOT_FOUND; FENCED if the `fence` is lost.
+   * @example
+   * const { key } = await client.putSequential('tasks/', 'resize photo 17');
+   */
   putSequential(prefix: Data, value: Data, options?: SequentialOptions): Promise<SequentialResult> {
     const { putSequential } = takes;
     return this.write(() => {
@@ -124,7 +165,13 @@ export abstract class KeyCalls extends StreamCalls {
     });
   }
 
-  /** Deletes keys in one revision. If there are none, `count` is 0. */
+  /**
+   * Deletes keys in one revision. If there are none, `count` is 0.
+   * @param keys a key, `{ prefix }` or `{ from, to }`
+   * @throws CONFLICT if `expectedModRevision` does not hold; FENCED if the `fence` is lost.
+   * @example
+   * const { count } = await client.delete({ prefix: 'sessions/' });
+   */
   delete(keys: Keys, options?: DeleteOptions): Promise<DeleteResult> {
     return this.write(() => {
       const read = takes.delete.options(options);
@@ -135,8 +182,17 @@ export abstract class KeyCalls extends StreamCalls {
     });
   }
 
-  /** Executes one of two lists of operations, depending on conditions, in one revision. Rejects
-   * with DUPLICATE_KEY, TOO_MANY_OPS or the error of an operation; then nothing was done. */
+  /**
+   * Executes one of two lists of operations, in one revision.
+   * @param transaction runs `do` if all conditions of `if` hold, and otherwise `else`
+   * @throws DUPLICATE_KEY, TOO_MANY_OPS, FENCED or the error of an operation; nothing was done.
+   * @example
+   * const { succeeded } = await client.txn({
+   *   if: [{ keys: 'owner', version: 0 }],
+   *   do: [{ put: 'owner', value: 'me' }],
+   *   else: [{ range: 'owner' }],
+   * });
+   */
   async txn(transaction: Transaction, options?: TransactionOptions): Promise<TransactionResult> {
     const read = takes.txn.options(options);
     const { fence } = read;
@@ -165,7 +221,14 @@ export abstract class KeyCalls extends StreamCalls {
     return reported;
   }
 
-  /** Deletes the history before a revision. Rejects with COMPACTED if that was done already. */
+  /**
+   * Deletes the history before a revision.
+   * @param revision the oldest one that stays readable
+   * @throws COMPACTED if that was done already; FUTURE_REVISION.
+   * @example
+   * const { revision } = await client.put('config/colour', 'blue');
+   * await client.compact(revision);
+   */
   compact(revision: number, options?: CallOptions): Promise<CompactResult> {
     return this.write(() => {
       const order = { op: 'compactKeys', revision: takes.compact.revision(revision) } as const;
@@ -181,9 +244,16 @@ export abstract class KeyCalls extends StreamCalls {
     });
   }
 
-  /** Returns changes of keys, revision by revision, until the loop ends. Throws COMPACTED if the
-   * next revision was compacted; `hints.expected` is the first available one. Throws OVERLOADED if
-   * this client has too many watches. */
+  /**
+   * Returns changes of keys, revision by revision, until the loop ends.
+   * @param options what to watch: `key`, `prefix`, or `from` and `to`
+   * @throws COMPACTED if the next revision was compacted, with the oldest one in `hints.expected`;
+   *   OVERLOADED if this client has too many watches.
+   * @example
+   * for await (const { events } of client.watch({ prefix: 'config/', initial: true })) {
+   *   for (const { type, key, value } of events) console.log(type, key, value);
+   * }
+   */
   watch(options: WatchOptions): Watch {
     const read = takes.watch.options(options);
     const { progressMillis, signal } = read;
@@ -194,8 +264,14 @@ export abstract class KeyCalls extends StreamCalls {
     return this.core.watches.start(plan);
   }
 
-  /** Returns a read-only Map of the keys with a prefix, which follows every change until it is
-   * closed. */
+  /**
+   * Returns a read-only Map of keys, which follows every change until it is closed.
+   * @param options the `prefix` of the keys
+   * @example
+   * const config = await client.liveMap({ prefix: 'config/' });
+   * console.log(config.get('config/colour'));
+   * config.close();
+   */
   async liveMap(options: LiveMapOptions): Promise<LiveMap> {
     const { prefix, timeoutMillis, signal } = takes.liveMap.options(options);
     const request = watchRequest(takes.watch.options({ prefix }));

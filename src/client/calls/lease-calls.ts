@@ -43,9 +43,16 @@ export abstract class LeaseCalls extends KeyCalls {
     core.onMoved = ({ reason }) => this.keeper.loseAll(reason);
   }
 
-  /** Grants a lease and keeps it alive until it is revoked or lost. If it is lost, its `signal` is
-   * aborted. Rejects with CONFLICT if the requested number is taken, and with LEASE_NOT_FOUND if
-   * the lease with that number expired before the answer arrived. */
+  /**
+   * Grants a lease and keeps it alive until it is revoked or lost. If it is lost, its `signal` is
+   * aborted.
+   * @throws CONFLICT if `id` is taken; LEASE_NOT_FOUND if the lease with that id expired before the
+   *   answer arrived.
+   * @example
+   * const lease = await client.lease({ ttlMillis: 10_000 });
+   * await client.put('workers/a', 'ready', { lease });
+   * await lease.revoke();
+   */
   async lease(options?: LeaseOptions): Promise<Lease> {
     const read = takes.grantLease.options(options);
     const { clock } = this.core;
@@ -64,7 +71,13 @@ export abstract class LeaseCalls extends KeyCalls {
     return this.keeper.keep(granted, sentAt);
   }
 
-  /** Grants a lease, but does not keep it alive. */
+  /**
+   * Grants a lease, but does not keep it alive.
+   * @throws CONFLICT if `id` is taken.
+   * @example
+   * const { id } = await client.grantLease({ ttlMillis: 60_000 });
+   * await client.put('sessions/17', 'ann', { lease: id });
+   */
   grantLease(options?: LeaseOptions): Promise<LeaseGranted> {
     return this.write(() => {
       const read = takes.grantLease.options(options);
@@ -81,7 +94,14 @@ export abstract class LeaseCalls extends KeyCalls {
     });
   }
 
-  /** Revokes a lease and deletes its keys in one revision. Rejects with LEASE_NOT_FOUND. */
+  /**
+   * Revokes a lease and deletes its keys in one revision.
+   * @param lease its id
+   * @throws LEASE_NOT_FOUND.
+   * @example
+   * const { id } = await client.grantLease();
+   * const { keys } = await client.revokeLease(id);
+   */
   revokeLease(lease: LeaseId, options?: CallOptions): Promise<LeaseRevoked> {
     return this.write(() => {
       const order = { op: 'revokeLease', lease: takes.revokeLease.lease(lease) } as const;
@@ -89,7 +109,14 @@ export abstract class LeaseCalls extends KeyCalls {
     });
   }
 
-  /** Renews leases. Resolves with the time to live of each, milliseconds; 0 if it is gone. */
+  /**
+   * Renews leases.
+   * @param leases their ids
+   * @returns the time to live of each, milliseconds; 0 if it has ended
+   * @example
+   * const { id } = await client.grantLease();
+   * const [ttlMillis] = await client.renewLeases([id]);
+   */
   async renewLeases(leases: readonly LeaseId[], options?: CallOptions): Promise<readonly number[]> {
     const { renewLeases } = takes;
     const command = encodeCommand({ op: 'renewLeases', leases: renewLeases.leases(leases) });
@@ -100,7 +127,14 @@ export abstract class LeaseCalls extends KeyCalls {
     throw new QuorateError('BAD_REQUEST', `unexpected reply to a keepalive: "${reply.kind}"`);
   }
 
-  /** The remaining time of a lease, and its keys. Rejects with LEASE_NOT_FOUND. */
+  /**
+   * Returns the remaining time of a lease, and its keys.
+   * @param lease its id
+   * @throws LEASE_NOT_FOUND.
+   * @example
+   * const { id } = await client.grantLease();
+   * console.log(await client.leaseStatus(id, { withKeys: true }));
+   */
   async leaseStatus(lease: LeaseId, options?: LeaseReadOptions): Promise<LeaseStatus> {
     const number = takes.leaseStatus.lease(lease);
     const read = takes.leaseStatus.options(options);
@@ -110,7 +144,11 @@ export abstract class LeaseCalls extends KeyCalls {
     return { id, ...state };
   }
 
-  /** Lists the numbers of leases. */
+  /**
+   * Lists the ids of leases, in ascending order.
+   * @example
+   * const { leases, more } = await client.leases({ limit: 100 });
+   */
   async leases(options?: LeaseListOptions): Promise<LeasesResult> {
     const read = takes.leases.options(options);
     const { after, limit, consistency } = read;

@@ -21,9 +21,19 @@ import { LockQueue, type Standing } from './lock-queue.js';
 
 /** Calls about locks and elections. */
 export abstract class LockCalls extends LeaseCalls {
-  /** Waits for a lock and holds it until it is released or lost. If it is lost, its `signal` is
-   * aborted. The first to ask gets it first. Rejects with LOCKED if it took longer than
-   * `waitMillis`. With `holders`, it is a semaphore. */
+  /**
+   * Waits for a lock and holds it until it is released or lost. If it is lost, its `signal` is
+   * aborted. The first to ask gets it first. With `holders`, it is a semaphore.
+   * @param name 1 to 255 bytes, without `//` and without `/` at the end
+   * @throws LOCKED after `waitMillis`; CONFLICT if others use another number of `holders`.
+   * @example
+   * const lock = await client.lock('backup', { waitMillis: 5000 });
+   * try {
+   *   await client.put('last-backup', 'monday', { fence: lock });
+   * } finally {
+   *   await lock.release();
+   * }
+   */
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const checked = takes.lock.name(name);
     const read = takes.lock.options(options);
@@ -31,8 +41,15 @@ export abstract class LockCalls extends LeaseCalls {
     return new Lock(await line.stand(read.value, read));
   }
 
-  /** Campaigns, and leads until it resigns or loses the leadership. Otherwise like `lock`.
-   * @param value describes this leader to others */
+  /**
+   * Campaigns, and leads until it resigns or loses the leadership. Otherwise like `lock`.
+   * @param name of the election, with the rules for the name of a lock
+   * @param value describes this leader to others
+   * @throws LOCKED after `waitMillis`.
+   * @example
+   * const leadership = await client.elect('db', 'db1:5432');
+   * leadership.signal.addEventListener('abort', () => console.log('no longer the leader'));
+   */
   async elect(name: string, value: Data, options?: ElectOptions): Promise<Leadership> {
     const line = this.#line('election', takes.elect.name(name));
     const own = takes.elect.value(value);
@@ -40,14 +57,25 @@ export abstract class LockCalls extends LeaseCalls {
     return new Leadership(standing, this);
   }
 
-  /** The current leader; null if there is none. */
+  /**
+   * Returns the current leader of an election; null if there is none.
+   * @param name of the election
+   * @example
+   * const leader = await client.leader('db');
+   * if (leader !== null) console.log(new TextDecoder().decode(leader.value));
+   */
   async leader(name: string, options?: CallOptions): Promise<Leader | null> {
     const line = this.#line('election', takes.leader.name(name));
     return await line.first(takes.leader.options(options));
   }
 
-  /** Returns the current leader, and then each new leader or proclaimed value, until the loop ends;
-   * null while there is no leader. */
+  /**
+   * Returns the current leader, and then each new leader or proclaimed value, until the loop ends;
+   * null while there is no leader.
+   * @param name of the election
+   * @example
+   * for await (const leader of client.observe('db')) console.log(leader?.token);
+   */
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | null> {
     const line = this.#line('election', takes.observe.name(name));
     const { signal } = takes.observe.options(options);

@@ -37,21 +37,39 @@ type ReadOptions = ReturnType<typeof takes.backup.options>;
 
 /** Calls about the cluster itself. */
 export abstract class OperatorCalls extends GroupCalls {
-  /** The state of the cluster, as the server in use sees it. Works without a leader. */
+  /**
+   * Returns the state of the cluster, as the server in use sees it. Works without a leader.
+   * @example
+   * const { leader, members } = await client.status();
+   */
   async status(options?: CallOptions): Promise<ClusterStatus> {
     const limits = takes.status.options(options);
     return (await this.ask({ type: 'status' }, 'status', limits)).status;
   }
 
-  /** Hands the leadership to the named member, or to the best follower. Resolves with one line. */
+  /**
+   * Hands the leadership over.
+   * @param name of a voter; without it, the best follower
+   * @returns one line for people
+   * @throws NOT_FOUND if there is no such member; CHANGE_REFUSED if it cannot lead.
+   * @example
+   * console.log(await client.transferLeader('server2'));
+   */
   async transferLeader(name?: string, options?: CallOptions): Promise<string> {
     const { transferLeader } = takes;
     const question = { type: 'transferLeader', to: transferLeader.name(name) } as const;
     return await this.#done(question, transferLeader.options(options));
   }
 
-  /** Removes a member from the cluster. Resolves with one line once that is committed. Rejects with
-   * CHANGE_REFUSED and the rule if the cluster would become too weak. */
+  /**
+   * Removes a member from the cluster.
+   * @param name of the member
+   * @returns one line for people, once the change is committed
+   * @throws NOT_FOUND if there is no such member; CHANGE_REFUSED, with the rule, if the cluster
+   *   would become too weak.
+   * @example
+   * console.log(await client.removeMember('server3'));
+   */
   async removeMember(name: string, options?: RemoveOptions): Promise<string> {
     const { removeMember } = takes;
     const read = removeMember.options(options);
@@ -59,47 +77,80 @@ export abstract class OperatorCalls extends GroupCalls {
     return await this.#done({ ...question, force: read.force }, read);
   }
 
-  /** Removes a member in order: first its leadership, then its vote, then the member itself.
-   * Resolves with one line once that is committed. */
+  /**
+   * Removes a member in order: first its leadership, then its vote, then the member itself.
+   * @param name of the member
+   * @returns one line for people, once the change is committed
+   * @throws as `removeMember`.
+   * @example
+   * console.log(await client.leave('server3'));
+   */
   async leave(name: string, options?: CallOptions): Promise<string> {
     const question = { type: 'leave', name: takes.leave.name(name) } as const;
     return await this.#done(question, takes.leave.options(options));
   }
 
-  /** The next change of the membership that the leader plans, or the rule that prevents it. */
+  /**
+   * Returns the next membership change that the leader plans, or the rule that prevents it.
+   * @example
+   * console.log(await client.plan());
+   */
   async plan(options?: CallOptions): Promise<PlanReport> {
     const limits = takes.plan.options(options);
     return (await this.ask({ type: 'plan' }, 'plan', limits)).plan;
   }
 
-  /** The state of one server and what it waits for. @param name its name, or its member id */
+  /**
+   * Returns the state of one server, and what it waits for.
+   * @param name its name, or its member id
+   * @example
+   * console.log(await client.why('server2'));
+   */
   async why(name: string, options?: CallOptions): Promise<WhyReport> {
     const question = { type: 'why', name: takes.why.name(name) } as const;
     return (await this.ask(question, 'why', takes.why.options(options))).why;
   }
 
-  /** The last 256 configurations, the oldest first, as the server in use has applied them. Works
-   * without a leader. */
+  /**
+   * Returns the last 256 configurations, the oldest first, as the server in use has applied them.
+   * Works without a leader.
+   * @example
+   * console.table(await client.history());
+   */
   async history(options?: CallOptions): Promise<readonly HistoryRow[]> {
     const limits = takes.history.options(options);
     return (await this.ask({ type: 'history' }, 'history', limits)).rows;
   }
 
-  /** The membership policy: every setting in effect, and its source. Works without a leader, as the
-   * server in use has it. */
+  /**
+   * Returns the membership policy, as the server in use has it: every setting in effect, and its
+   * source. Works without a leader.
+   * @example
+   * console.log(await client.policy());
+   */
   async policy(options?: CallOptions): Promise<PolicyReport> {
     const limits = takes.policy.options(options);
     return (await this.ask({ type: 'policy' }, 'policy', limits)).policy;
   }
 
-  /** Changes settings of the policy, such as `voters=5 dead-after=10s`; `voters=default` resets
-   * one. Resolves with one line once it is committed. Rejects with BAD_REQUEST and all errors. */
+  /**
+   * Changes settings of the policy.
+   * @param text `name=value`, separated by spaces; the value `default` resets a setting
+   * @returns one line for people, once the change is committed
+   * @throws BAD_REQUEST with all errors of the text.
+   * @example
+   * await client.setPolicy('voters=5 dead-after=10s');
+   */
   async setPolicy(text: string, options?: CallOptions): Promise<string> {
     const question = { type: 'setPolicy', text: takes.setPolicy.text(text) } as const;
     return await this.#done(question, takes.setPolicy.options(options));
   }
 
-  /** The members, as the server in use sees them. */
+  /**
+   * Returns the members, as the server in use sees them. Works without a leader.
+   * @example
+   * for (const { name, role } of await client.members()) console.log(name, role);
+   */
   async members(options?: CallOptions): Promise<readonly MemberStatus[]> {
     return (await this.status(options)).members;
   }

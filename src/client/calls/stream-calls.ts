@@ -44,7 +44,14 @@ export abstract class StreamCalls extends Caller {
   /** @internal */
   protected readonly fenceOrigins = new FenceOrigins();
 
-  /** Appends one record. Rejects with CONFLICT, FENCED or SEALED when a condition does not hold. */
+  /**
+   * Appends one record. The first one creates the stream.
+   * @param data at most 1 MiB, unless the servers allow more
+   * @throws CONFLICT, FENCED, SEALED or NOT_FOUND if a condition of the options does not hold.
+   * @example
+   * const { seq } = await client.append('first', { stream: 'orders' });
+   * await client.append('second', { stream: 'orders', expectSeq: seq + 1 });
+   */
   append(data: Data, options?: AppendOptions): Promise<AppendResult> {
     return this.write(() => {
       const record = takes.append.data(data);
@@ -62,7 +69,13 @@ export abstract class StreamCalls extends Caller {
     });
   }
 
-  /** Appends records at consecutive sequence numbers, all or none. Conditions as in `append`. */
+  /**
+   * Appends records at consecutive sequence numbers, all or none.
+   * @param batch at most 10,000 records and 4 MiB
+   * @throws as `append`.
+   * @example
+   * const { firstSeq, lastSeq } = await client.appendBatch(['one', 'two'], { stream: 'orders' });
+   */
   appendBatch(batch: readonly Data[], options?: AppendOptions): Promise<BatchResult> {
     return this.write(() => {
       const records = takes.appendBatch.batch(batch);
@@ -71,8 +84,13 @@ export abstract class StreamCalls extends Caller {
     });
   }
 
-  /** Reads records of a stream; one that does not exist has none. Rejects with TRIMMED if the first
-   * record to read was trimmed. */
+  /**
+   * Reads records of a stream, as many as one answer holds. A stream that does not exist has none.
+   * @throws TRIMMED if the first record to read was trimmed; NOT_FOUND if the stream with
+   *   `streamId` was deleted.
+   * @example
+   * const { records } = await client.read({ stream: 'orders', backwards: true, limit: 10 });
+   */
   async read(options?: ReadOptions): Promise<ReadResult> {
     const read = takes.read.options(options);
     const { stream, consistency } = read;
@@ -82,13 +100,23 @@ export abstract class StreamCalls extends Caller {
     return { records, streamId, nextSeq, firstSeq, complete };
   }
 
-  /** Returns the records of a stream, existing and future ones, until the loop ends. Throws TRIMMED
-   * if the next record was trimmed: none is skipped silently. Throws OVERLOADED if this client
-   * follows too many streams; `hints.expected` is the limit. Throws NOT_FOUND when the stream is
-   * deleted. */
+  /**
+   * Returns the records of a stream, existing and future ones, until the loop ends.
+   * @throws TRIMMED if the next record was trimmed, so none is skipped silently; NOT_FOUND when the
+   *   stream is deleted; OVERLOADED if this client has too many follows.
+   * @example
+   * for await (const { seq, data } of client.follow({ stream: 'orders' })) console.log(seq, data);
+   */
   follow(options?: FollowOptions & { readonly prefix?: never }): StreamFollow;
-  /** The same for all streams whose names begin with `prefix`, also future ones, in the order in
-   * which the records were appended. It counts as one follow. */
+  /**
+   * The same for several streams, also future ones, in the order in which the records were
+   * appended. It counts as one follow.
+   * @param options the `prefix` of the streams' names
+   * @example
+   * for await (const { stream, data } of client.follow({ prefix: 'orders/' })) {
+   *   console.log(stream, data);
+   * }
+   */
   follow(options: FollowOptions & { readonly prefix: string }): StreamFollow<PrefixRecord>;
   /** Either of the two. */
   follow(options?: FollowOptions): StreamFollow;
@@ -110,14 +138,23 @@ export abstract class StreamCalls extends Caller {
     });
   }
 
-  /** The state of a stream: its ends, views, fence and retention. Rejects with NOT_FOUND. */
+  /**
+   * Returns the state of a stream: its ends, views, fence and retention.
+   * @throws NOT_FOUND if the stream does not exist.
+   * @example
+   * const { firstSeq, nextSeq } = await client.tail({ stream: 'orders' });
+   */
   async tail(options?: StreamReadOptions): Promise<StreamState> {
     const read = takes.tail.options(options);
     const { stream, consistency } = read;
     return (await this.ask({ type: 'tail', stream, consistency }, 'tail', read)).state;
   }
 
-  /** Lists streams by name, with the state of each. */
+  /**
+   * Lists streams by name, with the state of each.
+   * @example
+   * const { streams, more } = await client.streams({ prefix: 'orders/' });
+   */
   async streams(options?: StreamsOptions): Promise<StreamsResult> {
     const read = takes.streams.options(options);
     const { prefix, after, limit, consistency } = read;
@@ -126,8 +163,14 @@ export abstract class StreamCalls extends Caller {
     return { streams, more };
   }
 
-  /** Closes the newest view of a stream for good: nobody can append to it any more. Repeating it
-   * has no effect. A stream that does not exist is created, empty and sealed. */
+  /**
+   * Closes the newest view of a stream for good: nobody can append to it any more. Repeating it has
+   * no effect. A stream that does not exist is created, empty and sealed.
+   * @throws CONFLICT if `view` is not the newest one.
+   * @example
+   * const { state } = await client.seal({ stream: 'epoch-7' });
+   * console.log('the last record is', state.nextSeq - 1);
+   */
   seal(options?: SealOptions): Promise<StreamChanged> {
     return this.#change(() => {
       const read = takes.seal.options(options);
@@ -135,8 +178,15 @@ export abstract class StreamCalls extends Caller {
     });
   }
 
-  /** Opens view `after` + 1, where view `after` ended. Rejects with CONFLICT unless `after` is the
-   * newest view and sealed. So only one of several callers succeeds. */
+  /**
+   * Opens the next view of a stream, where the sealed one ended.
+   * @param after the number of the sealed view; the new one has `after` + 1
+   * @throws CONFLICT unless `after` is the newest view and sealed, so only one of several callers
+   *   succeeds; NOT_FOUND if the stream does not exist.
+   * @example
+   * await client.seal({ stream: 'orders', view: 1 });
+   * await client.openView(1, { stream: 'orders' });
+   */
   openView(after: number, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { openView } = takes;
     return this.#change(() => [
@@ -145,7 +195,13 @@ export abstract class StreamCalls extends Caller {
     ]);
   }
 
-  /** Deletes the records below `beforeSeq`, at most all that exist. Repeating it has no effect. */
+  /**
+   * Deletes the oldest records of a stream, at most all that exist. Repeating it has no effect.
+   * @param beforeSeq the sequence number of the first record to keep
+   * @throws NOT_FOUND if the stream does not exist.
+   * @example
+   * await client.trim(100, { stream: 'orders' });
+   */
   trim(beforeSeq: number, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { trim } = takes;
     return this.#change(() => [
@@ -154,7 +210,12 @@ export abstract class StreamCalls extends Caller {
     ]);
   }
 
-  /** Sets what a stream keeps. This replaces all previous limits. */
+  /**
+   * Sets what a stream keeps, and deletes the other records, at once and from then on.
+   * @param limits replace all previous limits; `{}` keeps everything
+   * @example
+   * await client.setRetention({ recordsMax: 1000, ageMillisMax: 3600_000 }, { stream: 'orders' });
+   */
   setRetention(limits: RetentionLimits, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { setRetention } = takes;
     return this.#change(() => [
@@ -163,8 +224,14 @@ export abstract class StreamCalls extends Caller {
     ]);
   }
 
-  /** Deletes a stream with its records, consumer groups, views, fence and retention. Its follows
-   * and consumers fail with NOT_FOUND. Rejects with NOT_FOUND if it does not exist. */
+  /**
+   * Deletes a stream with its records, consumer groups, views, fence and retention. Its follows and
+   * consumers fail with NOT_FOUND.
+   * @param stream its name
+   * @throws NOT_FOUND if it does not exist.
+   * @example
+   * const { records, groups } = await client.deleteStream('orders');
+   */
   deleteStream(stream: string, options?: CallOptions & SameStreamOptions): Promise<StreamDeleted> {
     return this.write(() => {
       const name = takes.deleteStream.stream(stream);
