@@ -8,7 +8,7 @@
  * continues with its own log. It is removed at once only if a new server with its name has taken
  * its place, because its data folder is gone. An evicted server that comes back joins again by
  * itself; the reason says that it may.
- * Source: design of membership, "Failing and healing"; trap 50 (the shrink chain).
+ * Source: docs/adr/0014.
  */
 
 import { evictionReason } from '../../base/may-rejoin.js';

@@ -5,7 +5,7 @@
  * must agree for the whole time, so the shorter of their two durations counts. While gossip has no
  * information about a member, the leader is the only witness, and its duration counts half: the
  * wait is twice as long. Otherwise one broken link would count as a death (trap 51).
- * Source: design of membership, "Failing and healing".
+ * Source: docs/adr/0014.
  */
 
 import { formatDuration } from '../../base/units.js';

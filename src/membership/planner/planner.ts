@@ -5,8 +5,8 @@
  *
  * Rules: dead voters are replaced before learners are promoted to add voters. No plan makes the
  * number of voters even. A learner is promoted only when it has caught up and was healthy for the
- * stabilisation time. Every change keeps both quorums (quorums.ts). Source: design of membership,
- * "Joining" and "Failing and healing".
+ * stabilisation time. Every change keeps both quorums (quorums.ts). Source: Raft thesis 4.2.1
+ * and 4.4; docs/adr/0014.
  */
 
 import { evictLearner, shrink, swapDead } from './healing.js';

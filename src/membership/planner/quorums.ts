@@ -6,7 +6,7 @@
  * old or the new voters. A new voter counts as down until it has acknowledged the joint entry, so
  * no change depends on an untested server. Growing out of a single voter is the exception, because
  * no majority of three exists without a new one (docs/adr/0008).
- * Source: Raft thesis 4.3; design of membership, "Failing and healing".
+ * Source: Raft thesis 4.3; docs/adr/0008.
  */
 
 import type { Configuration, MemberChange, MemberId } from '../../raft/types.js';
