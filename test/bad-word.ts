@@ -3,7 +3,6 @@
  * that says what is wanted, without a stack, and exit code 2.
  */
 
-/** See the head of the file. */
 export class BadWord extends Error {}
 
 /** Runs a tool. @param name is before the line. */

@@ -165,6 +165,12 @@ const rules: readonly Rule[] = [
     ],
   },
   {
+    says: 'a doc comment does not refer to the head of its file, which editors do not show',
+    over: code,
+    faults: ({ text }) => linesWith(text, /\bsee the head\sof the file/i, 'say what it is'),
+    samples: [{ path: 'src/x.ts', text: `/** See the ${'head'} of the file. */\n` }],
+  },
+  {
     says: 'nothing is exported as default',
     over: /^(?:src|test)\/.*\.ts$/,
     faults: ({ text }) =>

@@ -18,7 +18,7 @@ const allowedPerData = 3;
 /** Frames that may arrive on a stream after its end: its last data, and a reset. */
 const latePerStream = 4;
 
-/** See the head of the file. */
+/** Counts the useless frames of one connection. Throws Http2Error above a limit. */
 export class FloodLimits {
   readonly #resets = new TokenBucket(resetRate);
   readonly #idleFrames = new TokenBucket(idleFrameRate);

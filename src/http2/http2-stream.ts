@@ -12,7 +12,7 @@ interface StreamControl {
   reset(id: number, code: number): void;
 }
 
-/** See the head of the file. */
+/** One request and its response. */
 export class Http2Stream {
   readonly #connection: StreamControl;
   readonly #sender: Http2Sender;

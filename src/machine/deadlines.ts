@@ -29,7 +29,7 @@ export interface Timed {
  * the event loop can run in between. */
 const endedAtOnceMax = 1000;
 
-/** See the head of the file. */
+/** Rows that expire, in the order of their end and id. None expires early. */
 export class Deadlines<Row extends Deadline<AnyId>> {
   readonly #rows = new sortedBTree.default<Row['id'], Row>(undefined, compareIds);
   /** Rows with a known end, the earliest first. */

@@ -28,7 +28,7 @@ const base: LogBase = {
   configuration: { ...noMembers, reason: 'imported' },
 };
 
-/** See the head of the file. */
+/** Builds a machine from the data of etcd or ZooKeeper, with their revisions and versions. */
 export class MachineImporting {
   readonly #parts: MachineParts;
   /** The history is complete from this revision on. */

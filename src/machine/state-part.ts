@@ -31,7 +31,7 @@ export interface FrozenPart {
   readonly done?: () => void;
 }
 
-/** One kind of state; see the head of the file. */
+/** One kind of replicated state. It must depend on the log alone. */
 export interface StatePart<C extends Command = never, Row extends StateRow = never> {
   /** Applies one of its commands. An error changes nothing. */
   apply(meta: ApplyMeta, command: C): Reply;

@@ -26,7 +26,7 @@ export interface AuditFileDeps {
   readonly waitingCharsMax?: number;
 }
 
-/** See the head of the file. */
+/** Writes audit lines in the background. Above a limit it drops them, and never blocks. */
 export class AuditFile {
   readonly #path: string;
   readonly #deps: AuditFileDeps;

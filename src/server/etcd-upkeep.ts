@@ -42,7 +42,7 @@ export type UpkeepSettings = Pick<
   | 'historyMib'
 >;
 
-/** See the head of the file. */
+/** Publishes the server's URLs. On the leader it also compacts the history. */
 export class EtcdUpkeep {
   readonly #settings: UpkeepSettings;
   readonly #replica: Pick<ReplicaApi, 'state' | 'status' | 'execute'>;

@@ -36,7 +36,7 @@ export interface FrontsDeps extends BackupSource {
 /** The front ends, and what they count. */
 export type Fronts = ReturnType<typeof createFronts>;
 
-/** See the head of the file. */
+/** Creates the front ends, once for all runs of a server. */
 export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const { log, meters, timeline, usages, sockets } = deps;
   const { saslUsers, auditFile } = deps.security;

@@ -19,7 +19,6 @@ export const tokenKey = text('key');
 
 const hash = hashSync(password, 4);
 
-/** See the head of the file. */
 export class Stage {
   readonly address: string;
   readonly operator: Client;

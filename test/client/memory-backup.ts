@@ -14,7 +14,6 @@ import type { MemoryCluster } from './memory-cluster.js';
 /** What a backup is taken of. */
 export type BackedUp = Pick<MemoryCluster, 'machine' | 'clusterId' | 'log' | 'records'>;
 
-/** See the head of the file. */
 export class MemoryBackup {
   readonly log: ReadonlyMap<number, Entry>;
   readonly records: readonly StreamRecord[];

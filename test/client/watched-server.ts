@@ -25,7 +25,6 @@ export const memoryBase: LogBase = {
   },
 };
 
-/** See the head of the file. */
 export class WatchedServer {
   readonly watches: KeyWatches;
   #machine: Machine;

@@ -34,7 +34,6 @@ except NoAuthError:
 client.stop()
 `;
 
-/** See the head of the file. */
 export const certificates: Check = {
   needs: [etcdProgram('etcdctl'), python, 'kube-apiserver'],
   serverNames: [],

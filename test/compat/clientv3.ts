@@ -95,7 +95,6 @@ async function runAll(run: Run, names: readonly string[]) {
   return { failed, skipped };
 }
 
-/** See the head of the file. */
 export const clientv3: Check = {
   needs: [go],
   serverNames: [],

@@ -10,7 +10,6 @@ import type { Check } from './stage.js';
 /** Not 127.0.0.1: there `freePort` holds the UDP port. */
 const listenHost = '127.0.0.2';
 
-/** See the head of the file. */
 export const coredns: Check = {
   needs: ['coredns'],
   run: async (stage) => {

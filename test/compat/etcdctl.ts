@@ -193,7 +193,6 @@ async function transcriptOf(contender: Contender, stage: Stage): Promise<readonl
   }
 }
 
-/** See the head of the file. */
 export const etcdctl: Check = {
   needs: [program, etcdProgram('etcd')],
   serverNames: [],

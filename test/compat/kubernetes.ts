@@ -56,7 +56,6 @@ async function jsonOf(response: Promise<IncomingMessage>) {
   return JSON.parse(Buffer.concat(await (await response).toArray()).toString());
 }
 
-/** See the head of the file. */
 export const kubernetes: Check = {
   needs: ['kube-apiserver'],
   run: async (stage) => {

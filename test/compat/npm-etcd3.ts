@@ -8,7 +8,6 @@ import { outputOf, sources } from './suite.js';
 
 const packages = join(sources, 'node_modules');
 
-/** See the head of the file. */
 export const npmEtcd3: Check = {
   needs: [join(packages, 'etcd3')],
   run: async ({ servers, addresses }) => {

@@ -63,7 +63,6 @@ async function startNode(stage: Stage, name: string, store: Store) {
   };
 }
 
-/** See the head of the file. */
 export const patroni = (store: Store): Check => ({
   needs: ['patroni', 'postgres'],
   run: async (stage) => {

@@ -13,7 +13,6 @@ import { createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { etcdProgram } from '../etcd/etcd-programs.js';
 
-/** See the head of the file. */
 export class ServerPool implements AsyncDisposable {
   readonly #listener = createServer({ allowHalfOpen: true }, (test) => this.#serve(test));
   readonly #idle: ChildProcess[] = [];

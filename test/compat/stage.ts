@@ -22,7 +22,6 @@ export interface Check {
   readonly run: (stage: Stage) => Promise<string>;
 }
 
-/** See the head of the file. */
 export class Stage {
   readonly servers = new Servers(['--expect', '3']);
   readonly #programs: ChildProcess[] = [];

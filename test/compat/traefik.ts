@@ -5,7 +5,6 @@
 import { freePort } from '../process/free-port.js';
 import type { Check } from './stage.js';
 
-/** See the head of the file. */
 export const traefik: Check = {
   needs: ['traefik'],
   run: async (stage) => {

@@ -17,7 +17,7 @@ import { within } from '../process/servers.js';
 
 type Headers = Readonly<Record<string, string>>;
 
-/** See the head of the file. It ends with an `await using` block. */
+/** It ends with an `await using` block. */
 export class ConsoleStage {
   /** Sent with each request. */
   headers: Headers = {};

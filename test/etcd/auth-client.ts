@@ -54,7 +54,7 @@ export function bytes(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text));
 }
 
-/** See the head of the file. It is closed at the end of a `using` block. */
+/** It is closed at the end of a `using` block. */
 export class AuthClient extends EtcdClient {
   ask(method: MethodName, request: object = {}): Promise<Answer<Record<string, unknown>>> {
     return this.call(method, methods[method] as readonly [MessageType, MessageType], request);

@@ -22,7 +22,6 @@ export interface OpenCall<Q, T> {
   readonly answer: Promise<Answer<T>>;
 }
 
-/** See the head of the file. */
 export class EtcdClient {
   /** Sent with each call. */
   token: string | undefined;

@@ -85,7 +85,6 @@ const weights = {
 /** The two near 2^62 would be equal as doubles. */
 const leases = [1, 2, -3, 2n ** 62n, 2n ** 62n + 1n, -(2n ** 63n)];
 
-/** See the head of the file. */
 export class RandomCalls {
   readonly #rng: Rng;
   /** The newest revision that an answer has told. */

@@ -11,7 +11,6 @@ import type { EtcdClient, OpenCall } from './etcd-client.js';
 type Request = Writable<typeof WatchRequest.fields>;
 type Response = ValueOf<typeof WatchResponse>;
 
-/** See the head of the file. */
 export class WatchRecorder {
   /** Number of responses that were fragments. */
   fragments = 0;

@@ -18,7 +18,6 @@ const service = definitions['quorate.v1.Quorate'] as grpc.ServiceDefinition;
 // biome-ignore lint/suspicious/noExplicitAny: see above
 export type Message = any;
 
-/** See the head of the file. */
 export class GrpcClient {
   /** Sent with each call that has one request. */
   readonly metadata = new grpc.Metadata();

@@ -22,7 +22,6 @@ export function joined(...parts: readonly (Uint8Array | string)[]): Buffer {
   return Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)));
 }
 
-/** See the head of the file. */
 export class Chance extends Rng {
   pick<T>(of: readonly T[]): T {
     return of[this.below(of.length)] as T;

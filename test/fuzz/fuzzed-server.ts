@@ -42,7 +42,6 @@ const hangMillis = 30_000;
 
 const errorLevel = 50;
 
-/** See the head of the file. */
 export class FuzzedServer {
   /** A valid token of a user without permissions, if authentication is on. */
   token = 'a.b.c';

@@ -38,7 +38,6 @@ export interface Seen {
   isCancelled: boolean;
 }
 
-/** See the head of the file. */
 export class Http2Peer {
   readonly requests: Seen[] = [];
   readonly connection: Http2Connection;

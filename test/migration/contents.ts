@@ -20,7 +20,7 @@ function plain(value: unknown): string {
   });
 }
 
-/** See the head of the file. It is closed at the end of a `using` block. */
+/** It is closed at the end of a `using` block. */
 export class Contents extends EtcdClient {
   async must<Q extends Fields, R extends Fields>(
     method: string,

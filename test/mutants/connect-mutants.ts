@@ -6,7 +6,6 @@ import type { Mutant } from './mutant.js';
 
 const acceptor = 'transport/client-acceptor.test.ts';
 
-/** See the head of the file. */
 export const connectMutants: readonly Mutant[] = [
   {
     name: 'client-starts-over',

@@ -107,5 +107,4 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
 ];
 
-/** See the head of the file. */
 export const consoleMutants: readonly Mutant[] = all.map((mutant) => ({ ...mutant, traps: [] }));

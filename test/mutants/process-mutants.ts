@@ -7,7 +7,6 @@ import type { Mutant } from './mutant.js';
 
 const fullServer = 'client/full-server.test.ts';
 
-/** See the head of the file. */
 export const processMutants: readonly Mutant[] = [
   {
     name: 'lock-taken-from-the-living',

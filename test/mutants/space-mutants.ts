@@ -5,7 +5,6 @@
 
 import type { Mutant } from './mutant.js';
 
-/** See the head of the file. */
 export const spaceMutants: readonly Mutant[] = [
   {
     name: 'long-key-counts-as-short',

@@ -89,7 +89,6 @@ export class Gossiper {
   }
 }
 
-/** See the head of the file. */
 export class GossipWorld {
   readonly options: WorldOptions;
   readonly rng: Rng;

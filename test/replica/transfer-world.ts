@@ -244,7 +244,6 @@ export class Follower {
   }
 }
 
-/** See the head of the file. */
 export class TransferWorld {
   readonly clock = new HandClock();
   readonly log = new CollectedLog();

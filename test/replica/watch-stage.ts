@@ -131,7 +131,6 @@ export class WatchingClient implements WatchListener {
   }
 }
 
-/** See the head of the file. */
 export class WatchStage {
   readonly clock = new RestlessClock();
   readonly bench = new Bench();

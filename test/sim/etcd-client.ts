@@ -51,7 +51,6 @@ export interface EtcdStream<Q extends Fields> extends Pick<OpenCall<Q>, 'stall'>
   send(request: Writable<Q>): HeaderCheck;
 }
 
-/** See the head of the file. */
 export class EtcdClient {
   readonly world: World;
   readonly process: SimProcess;

@@ -30,7 +30,6 @@ import { demand } from './violation.js';
 /** A serializable read must be as new as what its server has shown. Its header is checked so. */
 const anyState: Since = { index: 0, isStale: true };
 
-/** See the head of the file. */
 export class EtcdKeyWork {
   readonly #client: EtcdClient;
   readonly #keys: KeyWorld;

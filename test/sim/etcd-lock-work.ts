@@ -32,7 +32,6 @@ interface Renewal {
   readonly header: HeaderCheck;
 }
 
-/** See the head of the file. */
 export class EtcdLockWork {
   readonly #client: EtcdClient;
   #session: Session | null = null;

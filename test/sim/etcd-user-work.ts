@@ -33,7 +33,6 @@ interface GuestStream {
   isWatching: boolean;
 }
 
-/** See the head of the file. */
 export class EtcdUserWork {
   readonly #operator: EtcdClient;
   readonly #guest: EtcdClient;

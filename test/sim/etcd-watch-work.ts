@@ -44,7 +44,6 @@ interface Watch {
   createdAt: number;
 }
 
-/** See the head of the file. */
 export class EtcdWatchWork {
   readonly #client: EtcdClient;
   readonly #keys: KeyWorld;

@@ -85,7 +85,6 @@ interface Stream {
   isStalled: boolean;
 }
 
-/** See the head of the file. */
 export class GrpcChannel {
   /** False when it takes no more calls. */
   isUsable = true;

@@ -36,7 +36,6 @@ const changesEvery = 8;
 const openMax = 8;
 const forEver = Number.POSITIVE_INFINITY;
 
-/** See the head of the file. */
 export class GuestWork {
   readonly #world: World;
   readonly #rng: Rng;

@@ -57,7 +57,6 @@ function newNode(zxid: number, data: string, owner: LeaseId): ModelNode {
   return { ...zxids, data, version: 0, owner, creates: 0, children: [] };
 }
 
-/** See the head of the file. */
 export class ZnodeModel {
   zxid = 0;
   readonly sessions = new Map<LeaseId, ModelSession>();

@@ -26,7 +26,6 @@ const paths = ['/a', '/b', '/a/c', '/a/d'];
 /** How a client behaves for some time. `silent` lets its session expire. */
 const moods = ['mixed', 'mixed', 'mixed', 'moving', 'reading', 'pinging', 'silent'] as const;
 
-/** See the head of the file. */
 export class ZooKeeperClient {
   readonly process: SimProcess;
   readonly #world: World;

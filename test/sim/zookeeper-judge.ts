@@ -28,7 +28,6 @@ interface Watch {
   since: number;
 }
 
-/** See the head of the file. */
 export class ZooKeeperJudge {
   lastZxid = 0;
   /** The events that `setWatches` has caused. */

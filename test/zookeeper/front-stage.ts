@@ -169,7 +169,6 @@ export class StageServer {
   }
 }
 
-/** See the head of the file. */
 export class FrontStage {
   readonly clock = new HandClock();
   readonly meters = new Meters(this.clock);

@@ -69,7 +69,6 @@ export function helloFrame(hello: Hello): Buffer {
   return sized(int(0), long(lastZxid), int(timeoutMillis), ...own, ...flag);
 }
 
-/** See the head of the file. */
 export class ZkClient {
   /** Null until the server has answered. */
   session: Session | null = null;

@@ -37,7 +37,7 @@ const lookMillis = 200;
 /** The mirror waits this long for a cluster that is not available: a day. */
 const patienceMillis = 86_400_000;
 
-/** See the head of the file. */
+/** Writes etcd's keys and leases into a cluster, as its only writer. */
 export class MirrorTarget {
   readonly #client: Client;
   readonly #limits: { readonly timeoutMillis: number; readonly signal: AbortSignal };

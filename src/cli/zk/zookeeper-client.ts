@@ -52,7 +52,7 @@ export class ZnodeError extends Error {
   }
 }
 
-/** See the head of the file. Calls throw ZnodeError, or QuorateError if there is no answer. */
+/** One session. Calls throw ZnodeError, or QuorateError if there is no answer. */
 export class ZooKeeperClient {
   /** Gets the events of watches. The types are the names in `eventType`. */
   onEvent: (type: string, path: string) => void = () => {};

@@ -46,7 +46,7 @@ export interface Actor {
   readonly isRoot: boolean;
 }
 
-/** See the head of the file. */
+/** Turns requests and their results into lines of the audit log, without values or secrets. */
 export class Audit {
   readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;
   readonly #write: (line: object) => void;

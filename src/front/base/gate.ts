@@ -78,7 +78,7 @@ export interface GateDeps extends LoginsDeps {
   readonly audit?: Audit | undefined;
 }
 
-/** See the head of the file. */
+/** Authenticates and authorizes the requests of all protocols. */
 export class Gate {
   readonly replica: ReplicaApi;
   readonly logins: Logins;

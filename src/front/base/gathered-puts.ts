@@ -20,7 +20,7 @@ const putBytesMax = 2048;
 /** Receives the reply of a command. A refusal by the machine is an error, too. */
 export type WriteAnswer = (outcome: Outcome<Reply>) => void;
 
-/** See the head of the file. */
+/** Batches the puts of one turn of the event loop, and keeps the order of all writes. */
 export class GatheredPuts {
   readonly #clock: Clock;
   readonly #execute: (order: Order, answer: WriteAnswer) => void;

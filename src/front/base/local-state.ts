@@ -17,7 +17,7 @@ const pauseMillis = 100;
 /** A linearizable read of this is only a barrier. */
 export const noKeys = { op: 'txn', compares: [], success: [], failure: [] } as const;
 
-/** See the head of the file. */
+/** Knows whether this server has applied everything that it has shown to a client. */
 export class LocalState {
   readonly #replica: ReplicaApi;
   readonly #session: ServerSession;

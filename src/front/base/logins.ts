@@ -71,7 +71,7 @@ interface Known {
   readonly usedAt: number;
 }
 
-/** See the head of the file. */
+/** Issues signed tokens for passwords, and verifies them. */
 export class Logins {
   readonly options: LoginOptions;
   readonly #replica: ReplicaApi;

@@ -79,7 +79,7 @@ interface Write {
   isApplied: boolean;
 }
 
-/** See the head of the file. */
+/** Sends writes exactly once, on behalf of clients that have no session of their own. */
 export class ServerSession {
   /** The last entry whose reply was passed on, also by a session from `forCaller`. This server may
    * not have applied it yet. */

@@ -32,7 +32,7 @@ export interface OpenWatches {
   readonly size: number;
 }
 
-/** See the head of the file. */
+/** Enforces each user's limits of requests and watches at this server. */
 export class UserLimits {
   readonly #replica: Pick<ReplicaApi, 'auth'>;
   readonly #clock: Clock;

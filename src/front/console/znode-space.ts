@@ -19,7 +19,7 @@ const noData = new Uint8Array(0);
 /** ZooKeeper's letters for the bits of a permission. */
 const letters = [...'rwcda'];
 
-/** See the head of the file. Its keys are the UTF-8 bytes of paths. */
+/** The znodes, for the console's browser. Its keys are the UTF-8 bytes of paths. */
 export const znodeSpace: Browsable = {
   folder: (context, prefix, from) => {
     const parent = find(context, prefix.slice(0, -1) || '/');

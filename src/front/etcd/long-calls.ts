@@ -23,7 +23,7 @@ const queuedBytesMax = 512 * 1024;
 /** A call fails if it has to pause for this long, milliseconds. */
 const pauseMillisMax = 60_000;
 
-/** See the head of the file. */
+/** Runs calls that read the whole state, in slices and at their client's speed. */
 export class LongCalls {
   readonly #clock: Clock;
   #running = 0;

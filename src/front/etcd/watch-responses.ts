@@ -30,7 +30,7 @@ export function bytesOf(events: Events): number {
   return bytes;
 }
 
-/** See the head of the file. */
+/** Joins and sends the responses of one call of Watch, in order. */
 export class WatchResponses {
   readonly #call: Call<Response>;
   readonly #clock: Clock;

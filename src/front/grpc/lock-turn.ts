@@ -25,7 +25,7 @@ const lost: ErrorInfo = {
   message: 'the place in the queue of the lock is lost, because its lease has ended',
 };
 
-/** See the head of the file. */
+/** One client's wait for a lock, until no older key is in the queue. */
 export class LockTurn {
   readonly #backend: Backend;
   readonly #queue: KeyRange;

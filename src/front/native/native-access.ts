@@ -89,7 +89,7 @@ const foreignSession: ErrorInfo = {
   message: 'this session does not exist, or belongs to another login: open a new one',
 };
 
-/** See the head of the file. */
+/** Authorizes the requests of one stream of the native protocol. */
 export class NativeAccess {
   readonly #gate: Gate;
   readonly #client: Credentials['client'];

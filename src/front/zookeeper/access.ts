@@ -27,7 +27,7 @@ import type { ZooKeeperClient } from './zookeeper-ports.js';
 /** What a client that needs a login may do before it. Clients restore their watches before SASL. */
 const beforeLogin = new Set(['auth', 'sasl', 'setWatches', 'setWatches2', 'closeSession']);
 
-/** See the head of the file. */
+/** Knows the user of one connection, and checks that user's permissions. */
 export class ZooKeeperAccess {
   readonly #gate: Gate;
   readonly #pass: Pass;

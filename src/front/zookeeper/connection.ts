@@ -150,7 +150,7 @@ function errorName(error: ZkError): string | null {
   return error === zkError.none ? null : (errorNames.get(error) as string);
 }
 
-/** See the head of the file. */
+/** Serves one ZooKeeper client, and replies in the order of its requests. */
 export class Connection implements Reader, Renewed {
   readonly host: ConnectionHost;
   readonly client: ZooKeeperClient;

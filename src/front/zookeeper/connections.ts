@@ -60,7 +60,7 @@ export interface Surroundings {
   readonly overflows: { bytes: number };
 }
 
-/** See the head of the file. */
+/** Holds the connections of one tree, and limits their total memory. */
 export class Connections implements ConnectionHost, ZnodeListener {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;

@@ -41,7 +41,7 @@ export function renewed(connection: Renewed, sentAt: number, timeoutMillis: numb
   connection.aliveUntil = Math.max(connection.aliveUntil, sentAt + timeoutMillis * certainShare);
 }
 
-/** See the head of the file. */
+/** Renews the leases of all active sessions of a server, about once a second. */
 export class Renewals {
   readonly #deps: RenewalsDeps;
   readonly #heard = new Set<Renewed>();

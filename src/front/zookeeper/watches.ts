@@ -56,7 +56,7 @@ export function eventFrame(type: EventType, path: string): Uint8Array {
   return writer.take();
 }
 
-/** See the head of the file. */
+/** Holds the watches of one server, and turns changes of znodes into events. */
 export class Watches {
   /** The kinds of watches that each connection has on a path. */
   readonly #byPath = new Map<string, Map<Watcher, number>>();

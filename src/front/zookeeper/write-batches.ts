@@ -25,7 +25,7 @@ export interface WriteBatchesDeps {
   readonly freed: () => void;
 }
 
-/** See the head of the file. */
+/** Batches the writes of one turn of the event loop into one command. */
 export class WriteBatches {
   readonly #deps: WriteBatchesDeps;
   #writes: ZnodeWrite[] = [];

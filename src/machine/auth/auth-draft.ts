@@ -28,7 +28,7 @@ type Change<Kind> = Extract<AuthChange, { readonly kind: Kind }>;
 /** Estimated bytes in V8 of a user, a role or a permission, without names and keys. */
 const entryCost = 300;
 
-/** See the head of the file. */
+/** A changeable copy of the users and roles, which validates each change. */
 export class AuthDraft implements AuthState {
   tokenKey: Uint8Array | null;
   revision: number;

@@ -125,5 +125,5 @@ const rows: RowFormats<AuthRow> = {
   userRole: { code: 54, place: 'among', body: record({ name }) },
 };
 
-/** See the head of the file. */
+/** Encodes and decodes the commands, replies and rows of users and roles. */
 export const authFormat = { commands, replies, rows };

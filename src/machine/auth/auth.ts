@@ -79,7 +79,7 @@ interface AuthParts {
   readonly rates: { forget(user: string): void };
 }
 
-/** See the head of the file. */
+/** The replicated users and roles. It checks permissions for commands and reads. */
 export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
   readonly storedBytesOf: AuthBook['storedBytesOf'];
   readonly #parts: AuthParts;

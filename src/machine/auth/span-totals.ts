@@ -26,7 +26,7 @@ interface Total {
   bytes: number | null;
 }
 
-/** See the head of the file. */
+/** Keeps the total size of each span up to date, from the first time that it is needed. */
 export class SpanTotals {
   readonly #sized: Sized;
   #totals = new Map<string, Total>();

@@ -39,7 +39,7 @@ interface Parts {
 const spaces = ['keys', 'streams', 'groups', 'znodes'] as const;
 type Space = (typeof spaces)[number];
 
-/** See the head of the file. */
+/** Counts the stored bytes of each user who has a limit for them. */
 export class StoredBytes {
   readonly #parts: Parts;
   readonly #totals: Readonly<Record<Space, SpanTotals>>;

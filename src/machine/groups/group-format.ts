@@ -70,5 +70,5 @@ const rows: RowFormats<GroupRow | LostGroupRow> = {
   lostGroup: { code: 32, body: record({ lease: u64, ...names }) },
 };
 
-/** See the head of the file. */
+/** Encodes and decodes the commands, replies and rows of consumer groups. */
 export const groupFormat = { commands, replies, rows };

@@ -441,5 +441,5 @@ const rows: RowFormats<KeyRow> = {
   revisionGap: { code: 15, body: record({ after: u64, before: u64 }) },
 };
 
-/** See the head of the file. */
+/** Encodes and decodes the commands, replies and rows of keys. */
 export const keyFormat = { commands, replies, rows };

@@ -55,5 +55,5 @@ const rows: RowFormats<LeaseRow> = {
   keyLease: { code: 25, place: 'among', body: record(deadline) },
 };
 
-/** See the head of the file. */
+/** Encodes and decodes the commands, replies and rows of leases. */
 export const leaseFormat = { commands, replies, rows };

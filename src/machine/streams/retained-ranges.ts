@@ -13,7 +13,7 @@ export interface EntryRange {
   readonly last: Index;
 }
 
-/** See the head of the file. */
+/** Searches ranges of the log for kept records, a few streams at a time. */
 export class RetainedRanges {
   readonly #streams: Iterator<Stream>;
   /** Ranges in which no record was found so far, in ascending order. */

@@ -440,5 +440,5 @@ const rows: RowFormats<StreamRows> = {
   },
 };
 
-/** See the head of the file. */
+/** Encodes and decodes the commands, replies and rows of streams. */
 export const streamFormat = { commands, replies, rows };

@@ -36,7 +36,7 @@ const recordCost = 16;
 /** Approximate bytes in the log for an entry besides its records and the name of their stream. */
 export const entryOverheadBytes = 40;
 
-/** See the head of the file. */
+/** The state of one stream. Callers validate an operation first (stream-validation.ts). */
 export class Stream {
   readonly name: string;
   /** See `StreamState.id`. */

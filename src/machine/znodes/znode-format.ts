@@ -185,5 +185,5 @@ const rows: RowFormats<ZnodeRow> = {
   },
 };
 
-/** See the head of the file. */
+/** Encodes and decodes the command, reply and rows of znodes. */
 export const znodeFormat = { commands, replies, rows };

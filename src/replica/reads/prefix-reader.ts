@@ -34,7 +34,7 @@ export interface PrefixReaderDeps {
   readonly changed: () => void;
 }
 
-/** See the head of the file. */
+/** Merges the records of all streams with a prefix, in the order of the log. */
 export class PrefixReader {
   readonly #prefix: string;
   readonly #deps: PrefixReaderDeps;

@@ -31,7 +31,7 @@ interface Waiters {
   waiting: number;
 }
 
-/** See the head of the file. */
+/** Wakes the follows and consumers of the streams that have changed. */
 export class StreamChanges
   implements Pick<ReplicaApi, 'onAppended' | 'readPrefix' | 'onDeliverable'>
 {

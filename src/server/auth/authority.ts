@@ -37,7 +37,7 @@ const always = { fromMillis: Date.UTC(2025, 0), untilMillis: Date.UTC(2200, 0) }
 const ecdsaWithSha256 = new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' });
 const commonName = '2.5.4.3';
 
-/** See the head of the file. */
+/** Issues the certificates of servers and clients, with a key derived from the secret. */
 export class Authority {
   readonly #key: crypto.KeyObject;
   readonly #name: string;

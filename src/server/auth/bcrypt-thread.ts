@@ -18,7 +18,7 @@ const serve = `
     parentPort.postMessage(module.exports.hashSync(password, salt));
   });`;
 
-/** See the head of the file. */
+/** Computes one bcrypt hash at a time, in a worker thread that it starts when needed. */
 export class BcryptThread {
   #worker: Worker | null = null;
   #idle: NodeJS.Timeout | undefined;

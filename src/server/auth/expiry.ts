@@ -28,7 +28,7 @@ interface Client {
   leftAt: number;
 }
 
-/** See the head of the file. */
+/** Tracks when the certificates of the server, its authorities and its clients expire. */
 export class Expiry {
   readonly #certificates: Certificates;
   readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;

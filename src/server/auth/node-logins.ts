@@ -17,7 +17,7 @@ export function newTokenKey(): Uint8Array {
   return randomBytes(32);
 }
 
-/** See the head of the file. */
+/** Returns the cryptography of logins: bcrypt for passwords, signed JSON Web Tokens. */
 export function nodeLogins(
   { tokenTtl, bcryptCost }: Pick<ServerConfig, 'tokenTtl' | 'bcryptCost'>,
   { clock, log }: Omit<PasswordsDeps, 'thread'>,

@@ -56,7 +56,7 @@ interface Job {
   readonly refuse: (error: ErrorInfo) => void;
 }
 
-/** See the head of the file. */
+/** Hashes and checks passwords, with limits against guessing. */
 export class Passwords {
   readonly #deps: PasswordsDeps;
   readonly #queue = new FairQueue<Job>(waitingMax);

@@ -30,7 +30,7 @@ export function isBoltFile(file: number): boolean {
   return start.readUInt32LE(metaAt.magic) === magic;
 }
 
-/** See the head of the file. Each bucket may be read once. */
+/** Reads a bbolt file that may be damaged. Each bucket may be read once. */
 export class BoltReader {
   readonly #file: number;
   readonly #fileBytes: number;

@@ -55,7 +55,7 @@ export class SourceError extends Error {
 
 const compacted = 'required revision has been compacted';
 
-/** See the head of the file. */
+/** Reads from a running etcd. Each call ends in time, and throws only SourceError. */
 export class EtcdSource {
   readonly #session: http2.ClientHttp2Session;
   readonly #writer = new ProtobufWriter();

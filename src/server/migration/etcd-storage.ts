@@ -26,7 +26,7 @@ const emptyBuckets = 'alarm cluster members members_removed'.split(' ');
 /** The size of the parts of a snapshot, bytes. It is etcd's. */
 const partBytes = 32 * 1024;
 
-/** See the head of the file. */
+/** Computes etcd's snapshot file and hash of keys from a frozen state. */
 export const etcdStorage: EtcdStorage = {
   snapshot: (state) => withFrozenKeys(state, (keys) => snapshot(state, keys)),
   hash: (state, revision) => withFrozenKeys(state, (keys) => hash(keys, revision)),

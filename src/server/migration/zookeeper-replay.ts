@@ -31,7 +31,7 @@ export function readHeader(reader: JuteReader): TransactionHeader {
   return { session, zxid: Number(zxid), timeMillis: Number(time), code: reader.int() };
 }
 
-/** See the head of the file. */
+/** Replays ZooKeeper's transactions over a fuzzy snapshot. */
 export class Replay {
   readonly #state: StoredState;
 

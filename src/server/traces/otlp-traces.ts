@@ -35,7 +35,7 @@ export interface Traces {
   stop(): Promise<void>;
 }
 
-/** See the head of the file. */
+/** Starts the export of a server's traces, as the variables `OTEL_*` configure it. */
 export function startTraces(
   { id, cluster }: ServerConfig,
   protocol: 'http/protobuf' | 'http/json',

@@ -68,7 +68,7 @@ class Budget {
   }
 }
 
-/** See the head of the file. */
+/** Creates the spans of a request when it ends. */
 export class SpanTracer implements Tracer {
   readonly #spans: otel.Tracer;
   readonly #clock: Pick<Clock, 'monotonicMillis' | 'wallMillis'>;

@@ -27,7 +27,7 @@ export function remoteAddressOf({ remoteAddress = 'unknown', remotePort = 0 }: S
   return formatAddress({ host: plainHost(remoteAddress), port: remotePort });
 }
 
-/** See the head of the file. @param remoteHost the host of the other end */
+/** Whether both ends are on this machine. @param remoteHost the host of the other end */
 export function isOnThisHost(socket: Socket | null, remoteHost: string): boolean {
   return isLoopbackHost(remoteHost) || remoteHost === ownHostOf(socket);
 }

@@ -36,7 +36,7 @@ interface Host {
 /** Most hosts that are remembered. */
 const hostsMax = 10_000;
 
-/** See the head of the file. */
+/** Closes flooding connections, and delays the hosts that repeat it. */
 export class Floods {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   /** The least recent one is first. */

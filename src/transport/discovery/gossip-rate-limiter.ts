@@ -43,7 +43,7 @@ export class GossipRateLimiter {
   }
 }
 
-/** Reads one stream; see the head of the file. */
+/** Checks the rate and the lengths of the messages on one stream. */
 export class GossipReader {
   readonly #meter: GossipRateLimiter;
   /** Missing bytes of the current message; 0: a length comes next. */

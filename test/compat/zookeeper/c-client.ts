@@ -10,7 +10,6 @@ import { sources } from './programs.js';
 
 const packages = join(sources, 'node_modules');
 
-/** See the head of the file. */
 export const npmZooKeeper: Check = {
   needs: [join(packages, 'zookeeper/build'), join(packages, 'ava')],
   run: async (stage) => {

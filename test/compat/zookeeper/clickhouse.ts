@@ -49,7 +49,6 @@ async function startReplica(stage: Stage, name: string) {
   return sql;
 }
 
-/** See the head of the file. */
 export const clickhouse: Check = {
   needs: [program],
   run: async (stage) => {

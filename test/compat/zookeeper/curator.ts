@@ -74,7 +74,6 @@ async function work(stage: Stage, { name, port }: ServerProcess, classpath: stri
   if (code !== 0 && !hasEnded) throw new Error(`${name} has not finished`);
 }
 
-/** See the head of the file. */
 export const curator: Check = {
   needs: ['javac', join(folder, 'classpath')],
   serverNames: [],

@@ -20,7 +20,6 @@ const leftOut: LeftOut = {
   ],
 };
 
-/** See the head of the file. */
 export const kazoo: Check = {
   needs: ['kazoo', 'pytest', 'mock', 'objgraph.py'].map((name) => join(pythonLibraries, name)),
   serverNames: [],

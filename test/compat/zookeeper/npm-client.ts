@@ -17,7 +17,6 @@ function called<T>(call: (done: (error: unknown, result: T) => void) => unknown)
   return within(60_000, `${call}`, promisify(call)() as Promise<T>);
 }
 
-/** See the head of the file. */
 export const npmClient: Check = {
   needs: [],
   run: async (stage) => {

@@ -24,7 +24,6 @@ async function leadWithoutClients({ servers }: Stage): Promise<void> {
   await (await servers.client()).transferLeader(unused[0]?.name);
 }
 
-/** See the head of the file. */
 export const solr: Check = {
   needs: [program],
   run: async (stage) => {

@@ -31,7 +31,6 @@ async function linesOf(address: string): Promise<readonly string[]> {
   return lines.split('\n').filter(Boolean).sort();
 }
 
-/** See the head of the file. */
 export const zkCli: Check = {
   needs: ['java', zooKeeperJar],
   run: async (stage) => {
