@@ -5,7 +5,7 @@
  */
 
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import type { StreamOperation } from '../sim/stream-history.js';
+import type { StreamOperation } from '../sim/checkers/stream-history.js';
 
 /** A load: clients append to one stream at a constant rate, despite faults, and read its end. */
 export interface LoadOrder {

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { StreamOperation } from '../sim/stream-history.js';
+import type { StreamOperation } from '../sim/checkers/stream-history.js';
 import { availability, validate } from './history.js';
 
 function append(record: string, firstSeq: number | null, begun: number): StreamOperation {

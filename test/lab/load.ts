@@ -8,7 +8,7 @@
 
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
-import type { StreamCall, StreamOperation, StreamReply } from '../sim/stream-history.js';
+import type { StreamCall, StreamOperation, StreamReply } from '../sim/checkers/stream-history.js';
 import { type LoadOrder, nowMicros } from './agent-calls.js';
 
 /** Creates a client. */

@@ -9,7 +9,7 @@
 
 import { Rng } from '../../src/base/rng.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import type { StreamOperation } from '../sim/stream-history.js';
+import type { StreamOperation } from '../sim/checkers/stream-history.js';
 import { nowMicros } from './agent-calls.js';
 import {
   type Availability,

@@ -12,7 +12,7 @@ import { KeyTransactions, type TransactionParts } from '../../src/machine/keys/k
 import { type KeySizes, KeyValues } from '../../src/machine/keys/key-values.js';
 import { StateDigest } from '../../src/machine/snapshot/state-digest.js';
 import { Rows } from '../../src/machine/store/rows.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import {
   type KeyModel,
   type ModelChange,

@@ -15,7 +15,7 @@ import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { Leases } from '../../src/machine/leases/leases.js';
 import type { LeaseRow } from '../../src/machine/snapshot/state-rows.js';
 import { Rows } from '../../src/machine/store/rows.js';
-import { LeaseModel } from '../sim/lease-model.js';
+import { LeaseModel } from '../sim/models/lease-model.js';
 import { outcome } from './fixtures.js';
 import { rowsHash } from './state-hash.js';
 import { timeCheckpoint } from './time-checkpoint.js';

@@ -1,6 +1,6 @@
 /**
  * The guarantees of queues and idempotency keys in the machine, each in a few commands. The
- * simulator checks the same under faults (test/sim/queue-work.ts).
+ * simulator checks the same under faults (test/sim/workloads/queue-work.ts).
  */
 
 import { test } from 'uvu';

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { RowReader, RowSpan } from '../../src/base/store.js';
 import { type RowBatch, Rows, rowsIn } from '../../src/machine/store/rows.js';
 import { numberInKey, numberKey, withPrefix } from '../../src/machine/store/tables.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 
 const key = fc.string({ unit: fc.constantFrom('\0', 'a', '\xff'), minLength: 1, maxLength: 3 });
 const span = fc.record({ from: key, end: fc.option(key) });

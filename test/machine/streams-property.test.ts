@@ -1,5 +1,5 @@
 /**
- * Streams under random commands, against the model in plain words (sim/stream-model.ts): every
+ * Streams under random commands, against the model in plain words (sim/models/stream-model.ts): every
  * reply, every state, where every record kept stands, and where a time begins.
  */
 
@@ -10,8 +10,8 @@ import type { Command, RecordPlace, StreamChange } from '../../src/machine/comma
 import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
-import { MachineModel, replyWord } from '../sim/machine-model.js';
-import type { StreamModel } from '../sim/stream-model.js';
+import { MachineModel, replyWord } from '../sim/models/machine-model.js';
+import type { StreamModel } from '../sim/models/stream-model.js';
 import { sample } from '../soak.js';
 import { base } from './fixtures.js';
 import { stateHash } from './state-hash.js';

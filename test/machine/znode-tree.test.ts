@@ -14,7 +14,7 @@ import { allTables } from '../../src/machine/store/tables.js';
 import { aclOf, newZnode, totalsOf, type Znode } from '../../src/machine/znodes/znode.js';
 import { parentOf } from '../../src/machine/znodes/znode-path.js';
 import { ZnodeTree } from '../../src/machine/znodes/znode-tree.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { sample } from '../soak.js';
 
 const times = { czxid: 1, mzxid: 2, pzxid: 3, ctime: 4, mtime: 5, ttlMillis: 0 };

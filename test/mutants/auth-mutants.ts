@@ -17,7 +17,7 @@ const atGate = (test: string) => ({ file: 'front/gate.test.ts', test });
 const atServer = (test: string) => ({ file: 'etcd/auth.test.ts', test });
 const inTable = { file: 'access/table.test.ts', test: 'exactly those' };
 const ofLogins = (test: string) => ({ file: 'access/logins.test.ts', test });
-const inWorlds = { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' };
+const inWorlds = { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' };
 const afterRestart = { file: 'access/restart.test.ts', test: 'restarts alone' };
 const ofPasswords = (test: string) => ({ file: 'server/passwords.test.ts', test });
 

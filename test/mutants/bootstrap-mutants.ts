@@ -6,7 +6,7 @@ import type { Mutant } from './mutant.js';
 
 const clusterDiscovery = 'replica/cluster-discovery.test.ts';
 const lost = 'replica/lost-members.test.ts';
-const simulated = 'sim/discovery.test.ts';
+const simulated = 'sim/scenarios/discovery.test.ts';
 const foundingMembers = 'replica/bootstrap-runner.test.ts';
 
 /** Rules of the first start, each broken. */

@@ -8,7 +8,10 @@ const checkpointer = 'src/replica/checkpoints/checkpointer.ts';
 const guardedStore = 'src/replica/checkpoints/guarded-store.ts';
 const openState = 'src/replica/checkpoints/open-state.ts';
 const unit = 'replica/checkpointer.test.ts';
-const worlds = { file: 'sim/store-worlds.test.ts', test: 'whatever happens to the stores' };
+const worlds = {
+  file: 'sim/scenarios/store-worlds.test.ts',
+  test: 'whatever happens to the stores',
+};
 
 /** The rules of docs/adr/0116, each broken. */
 export const checkpointMutants: readonly Mutant[] = [

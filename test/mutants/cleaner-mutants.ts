@@ -87,7 +87,7 @@ export const cleanerMutants: readonly Mutant[] = [
     file: cleaner,
     from: '(sources[0] as Source).first);',
     to: '(sources[0] as Source).first + 1);',
-    killer: { file: 'sim/cleaning.test.ts', test: 'lose power while they clean' },
+    killer: { file: 'sim/scenarios/cleaning.test.ts', test: 'lose power while they clean' },
     why: 'servers lose old records, and no reader of new ones notices',
   },
 ];

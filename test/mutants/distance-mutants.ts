@@ -21,7 +21,7 @@ export const distanceMutants: readonly Mutant[] = [
     file: 'src/replica/time/round-trip-tracker.ts',
     from: 'Math.floor(millis / this.#tickMillis)',
     to: '0',
-    killer: { file: 'sim/distance.test.ts', test: 'who is elected keeps its place' },
+    killer: { file: 'sim/scenarios/distance.test.ts', test: 'who is elected keeps its place' },
     why: 'a leader resigns before the first answer can be there',
   },
   {
@@ -57,7 +57,7 @@ export const distanceMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: ' && !isAhead(state, request)',
     to: '',
-    killer: { file: 'sim/distance.test.ts', test: 'a leader without power is replaced' },
+    killer: { file: 'sim/scenarios/distance.test.ts', test: 'a leader without power is replaced' },
     why: 'two candidates split the votes again and again',
   },
   {

@@ -9,7 +9,7 @@ const kv = 'src/front/etcd/kv-service.ts';
 const watch = 'src/front/etcd/watch-service.ts';
 const errors = 'src/front/etcd/etcd-errors.ts';
 const local = 'src/front/base/local-state.ts';
-const worlds = { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' };
+const worlds = { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' };
 const watchStart = { file: 'etcd/watch-start.test.ts', test: 'cannot catch up begins no watch' };
 const version = { file: 'etcd/etcd-front.test.ts', test: 'the version is that of etcd' };
 

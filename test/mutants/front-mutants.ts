@@ -53,7 +53,7 @@ export const frontMutants: readonly Mutant[] = [
     file: 'src/front/base/gathered-puts.ts',
     from: '(answers[at] as WriteAnswer)',
     to: '(answers[answers.length - 1 - at] as WriteAnswer)',
-    killer: { file: 'sim/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
     why: 'a client gets the revision of another put',
   },
   {

@@ -5,7 +5,7 @@
 import type { Mutant } from './mutant.js';
 
 const leasesTest = 'machine/leases.test.ts';
-const outagesTest = 'sim/lease-outages.test.ts';
+const outagesTest = 'sim/scenarios/lease-outages.test.ts';
 const leaseManagerTest = 'replica/lease-manager.test.ts';
 
 /** Rules of leases, each broken. */

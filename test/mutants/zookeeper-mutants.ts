@@ -253,7 +253,10 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
 ];
 
-const worlds = { file: 'sim/zookeeper-worlds.test.ts', test: 'get what they are promised' };
+const worlds = {
+  file: 'sim/scenarios/zookeeper-worlds.test.ts',
+  test: 'get what they are promised',
+};
 
 /** One for each property that the simulator checks. */
 const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [

@@ -14,7 +14,7 @@ import {
 import { AntiEntropy, type GossipSender } from '../../src/replica/gossip/gossip-sender.js';
 import { OwnRecord } from '../../src/replica/gossip/record-verifier.js';
 import type { GossipBody } from '../../src/wire/peer/gossip-messages.js';
-import { simSigner } from '../sim/sim-signer.js';
+import { simSigner } from '../sim/env/sim-signer.js';
 
 const facts = {
   incarnation: 'aa'.repeat(8),

@@ -16,7 +16,7 @@ import { machineSink } from '../../src/replica/consensus/restore.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
 import { stateHash } from '../machine/state-hash.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { base, EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 import { applyPuts } from './puts.js';

@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClusterClock } from '../../src/replica/time/cluster-clock.js';
 import { configurationOf } from '../machine/fixtures.js';
-import { inMacroTask } from '../sim/scheduler.js';
+import { inMacroTask } from '../sim/env/scheduler.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { GossipWorld } from './gossip-world.js';
 import { HandClock } from './hand-clock.js';

@@ -17,7 +17,7 @@ import {
 import type { ScrubListener } from '../../src/storage/log/log-store.js';
 import { Bench } from '../machine/fixtures.js';
 import { configurationOf } from '../raft/lone-core.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { CollectedLog } from '../transport/transport-world.js';
 import { HandClock } from './hand-clock.js';
 

@@ -11,9 +11,9 @@ import type { Configuration } from '../../src/raft/types.js';
 import { Gossip } from '../../src/replica/gossip/gossip.js';
 import type { GossipOptions } from '../../src/replica/gossip/gossip-options.js';
 import { OtherClusters } from '../../src/replica/gossip/other-clusters.js';
-import { Scheduler } from '../sim/scheduler.js';
-import { SimProcess } from '../sim/sim-process.js';
-import { simSigner } from '../sim/sim-signer.js';
+import { Scheduler } from '../sim/env/scheduler.js';
+import { SimProcess } from '../sim/env/sim-process.js';
+import { simSigner } from '../sim/env/sim-signer.js';
 
 /** A link on which nothing comes through is given up after so long, milliseconds. */
 const silenceMillis = 1500;

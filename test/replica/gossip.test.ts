@@ -9,8 +9,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeRecord, encodeSignedRecord, signedBytes } from '../../src/wire/peer/record-codec.js';
-import { inMacroTask } from '../sim/scheduler.js';
-import { simSigner } from '../sim/sim-signer.js';
+import { inMacroTask } from '../sim/env/scheduler.js';
+import { simSigner } from '../sim/env/sim-signer.js';
 import { GossipWorld } from './gossip-world.js';
 
 /** Runs `work` where the scheduler can drain promises. */

@@ -24,7 +24,7 @@ import type { SnapshotStore } from '../../src/storage/snapshots/snapshot-store.j
 import { decodeMessage, encodeMessage } from '../../src/wire/peer/message-codec.js';
 import { decodeTransfer, encodeTransfer } from '../../src/wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../src/wire/peer/transfer-messages.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { base } from '../storage/wal-fixture.js';
 import { CollectedLog } from '../transport/transport-world.js';
 import { HandClock } from './hand-clock.js';

@@ -12,7 +12,7 @@ import type { RecoveredLog } from '../../src/storage/log/log-store.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { configurationOf } from '../machine/fixtures.js';
 import { stateHash } from '../machine/state-hash.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { MemoryDisk } from '../storage/memory-disk.js';
 import { headerAt, SnapshotFixture } from '../storage/snapshot-fixture.js';
 import { base } from '../storage/wal-fixture.js';

@@ -32,7 +32,7 @@ import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 const segmentBytesMax = 8192;

@@ -5,8 +5,8 @@
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { inMacroTask } from './env/scheduler.js';
 import { type BatchOptions, replayCommand, type SeedRun } from './replay.js';
-import { inMacroTask } from './scheduler.js';
 import { type RunResult, runSeed } from './world.js';
 
 /** Seeds that run with the same options. */

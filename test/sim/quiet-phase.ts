@@ -6,16 +6,16 @@
 
 import type { Machine } from '../../src/machine/machine.js';
 import type { MemberId } from '../../src/raft/types.js';
-import type { BootstrapStrikes } from './bootstrap-faults.js';
-import { coreHosts, isEnough } from './core-hosts.js';
-import type { QueueWork } from './queue-work.js';
-import { checkRecords } from './record-checker.js';
-import type { Shadow } from './shadow.js';
-import type { SimHost } from './sim-host.js';
-import { StoreFile } from './sim-store.js';
+import { checkRecords } from './checkers/record-checker.js';
+import type { Shadow } from './checkers/tracked-member.js';
+import { demand } from './checkers/violation.js';
+import type { SimHost } from './env/sim-host.js';
+import { StoreFile } from './env/sim-store.js';
+import type { BootstrapStrikes } from './faults/bootstrap-faults.js';
+import { coreHosts, isEnough } from './faults/core-hosts.js';
+import { newerVersion } from './faults/upgrades.js';
 import { upgradesClass } from './swarm.js';
-import { newerVersion } from './upgrades.js';
-import { demand } from './violation.js';
+import type { QueueWork } from './workloads/queue-work.js';
 import type { World } from './world.js';
 
 /** After the end of all faults, a write must be acknowledged within this many election timeouts,

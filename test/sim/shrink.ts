@@ -3,8 +3,8 @@
  * failure counts, not only the original one, because the result only needs to be easy to analyse.
  */
 
+import { inMacroTask } from './env/scheduler.js';
 import type { BatchOptions, SeedRun } from './replay.js';
-import { inMacroTask } from './scheduler.js';
 import type { FaultClass } from './swarm.js';
 import { type RunResult, runSeed } from './world.js';
 

@@ -9,8 +9,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runBatch } from './batch.js';
-import { drawsOf } from './chances.js';
-import { inMacroTask } from './scheduler.js';
+import { drawsOf } from './env/random-streams.js';
+import { inMacroTask } from './env/scheduler.js';
 import {
   bootstrapClass,
   departureClasses,

@@ -17,9 +17,9 @@ import type { Rng } from '../../src/base/rng.js';
 import type { KeySizes } from '../../src/machine/keys/key-values.js';
 import { defaultPolicy, type MembershipPolicy } from '../../src/membership/planner/policy.js';
 import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.js';
-import type { NetworkHabits } from './network.js';
-import type { DiskHabits } from './sim-disk.js';
-import type { TransportHabits } from './sim-transport.js';
+import type { NetworkHabits } from './env/network.js';
+import type { DiskHabits } from './env/sim-disk.js';
+import type { TransportHabits } from './env/sim-transport.js';
 
 /** Fault kinds that strike at random moments. */
 const blindClasses = [
@@ -48,7 +48,7 @@ const blindClasses = [
   'transfer',
 ] as const;
 
-/** Fault kinds that observe the world and strike at the worst moment (director.ts). */
+/** Fault kinds that observe the world and strike at the worst moment (directed-faults.ts). */
 export const directedClasses = [
   'figure8',
   'changecut',
@@ -59,7 +59,7 @@ export const directedClasses = [
   'rotcrash',
 ] as const;
 
-/** Fault kinds that affect snapshots (snapshot-strikes.ts). */
+/** Fault kinds that affect snapshots (snapshot-faults.ts). */
 const snapshotClasses = ['snapshotcrash'] as const;
 
 /** Not a fault, but can be turned off like one: several servers create the cluster together. */
@@ -107,7 +107,7 @@ export const departureClasses = ['leave', 'longdeath'] as const;
 /** Clients can reach servers of another cluster (strangers.ts). */
 export const unknownPeersClass = 'unknownPeers';
 
-/** At the end all servers are lost and the cluster is restored from a backup (restore-act.ts). */
+/** At the end all servers are lost and the cluster is restored from a backup (restore-phase.ts). */
 export const restoreClass = 'restore';
 
 /** Members lose their disks and are started without PEERS and EXPECT (lost-disks.ts). */

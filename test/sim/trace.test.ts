@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Scheduler } from './scheduler.js';
+import { Scheduler } from './env/scheduler.js';
 import { Trace } from './trace.js';
 
 function hashOf(...frames: readonly Uint8Array[]): string {

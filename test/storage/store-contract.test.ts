@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { RowReader, Store, StoreView } from '../../src/base/store.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { sample } from '../soak.js';
 import {
   assertSame,

@@ -13,7 +13,7 @@ import { Rng } from '../../src/base/rng.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
 import { verifyStore } from '../../src/storage/store/verifier.js';
 import { namespaces, root, testWith } from '../requirements.js';
-import { MemoryStore } from '../sim/memory-store.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
 import { sample } from '../soak.js';
 import {
   assertSame,

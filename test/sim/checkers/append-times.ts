@@ -1,0 +1,48 @@
+/**
+ * Records when leaders append entries, in true time, for the checkers of time.
+ */
+
+import type { ApplyMeta } from '../../../src/machine/commands/commands.js';
+import type { Entry, Index, Term } from '../../../src/raft/types.js';
+import type { Hands } from './fastest-clock.js';
+
+/** When a leader appended an entry. */
+export interface Moment {
+  readonly term: Term;
+  readonly nowMillis: number;
+  /** The highest time that any clock can have counted until then, milliseconds. */
+  readonly fastMillis: number;
+}
+
+/** Records when leaders append entries. */
+export class Moments {
+  readonly #hands: Hands;
+  readonly #nowMillis: () => number;
+  /** The moments of commands that are not committed yet. */
+  readonly #open = new Map<Index, Moment[]>();
+
+  constructor(hands: Hands, nowMillis: () => number) {
+    this.#hands = hands;
+    this.#nowMillis = nowMillis;
+  }
+
+  /** Called when a leader appends entries. */
+  appended(entries: readonly Entry[]): void {
+    const { fastMillis } = this.#hands;
+    const nowMillis = this.#nowMillis();
+    for (const { index, term, kind } of entries) {
+      if (kind !== 'command') continue;
+      const moment = { term, nowMillis, fastMillis };
+      const known = this.#open.get(index);
+      if (known === undefined) this.#open.set(index, [moment]);
+      else known.push(moment);
+    }
+  }
+
+  /** When the committed command was appended. Can be called only once per index. */
+  committed({ index, term }: ApplyMeta): Moment | undefined {
+    const moment = this.#open.get(index)?.find((one) => one.term === term);
+    this.#open.delete(index);
+    return moment;
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Passes the steps of every core and the entries of every machine to the checkers, by wrapping
+ * methods of their classes in this process. src does not depend on it, and behaviour is unchanged.
+ * Between runs the wrappers have no effect.
+ */
+
+import type { ApplyMeta, Command, Reply } from '../../../src/machine/commands/commands.js';
+import { KeyHistory } from '../../../src/machine/keys/key-history.js';
+import { KeyIndex } from '../../../src/machine/keys/key-index.js';
+import { KeyValues } from '../../../src/machine/keys/key-values.js';
+import { Machine } from '../../../src/machine/machine.js';
+import { MachineRestoring } from '../../../src/machine/restoring.js';
+import type { FrozenState } from '../../../src/machine/snapshot/state-rows.js';
+import { RaftCore } from '../../../src/raft/core.js';
+import type { Effect } from '../../../src/raft/effects.js';
+import type { Input } from '../../../src/raft/inputs.js';
+import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.js';
+import { Driver } from '../../../src/replica/consensus/driver.js';
+import type { Mark } from '../marks.js';
+
+/** Receives the events. */
+export interface Watcher {
+  /** A member starts. All input to its core passes through its driver. */
+  started(driver: Driver): void;
+  /** A core processed an input (null: its start). None of the effects is executed yet. */
+  stepped(input: Input | null, effects: readonly Effect[]): void;
+  /** A machine's state was frozen for a snapshot. */
+  frozen(machine: Machine): void;
+  /** A machine was restored from a snapshot that is good from beginning to end. */
+  restored(machine: Machine): void;
+  /** A machine applied an entry. */
+  applied(machine: Machine, meta: ApplyMeta, command: Command | null, reply: Reply | null): void;
+  /** A server took a rare path that it does not report. */
+  reached(mark: Mark): void;
+}
+
+let watcher: Watcher | null = null;
+let isInstalled = false;
+
+/** Sets the watcher; null: none. */
+export function watch(who: Watcher | null): void {
+  watcher = who;
+  if (!isInstalled) {
+    install();
+    installMarks();
+  }
+  isInstalled = true;
+}
+
+function installMarks(): void {
+  const { push } = KeyHistory.prototype;
+  KeyHistory.prototype.push = function (this: KeyHistory, entry): void {
+    if ('span' in entry)
+      watcher?.reached(entry.lease === 0 ? 'large deletion' : 'large lease ended');
+    push.call(this, entry);
+  };
+  const { removeTombstone } = KeyIndex.prototype;
+  KeyIndex.prototype.removeTombstone = function (this: KeyIndex, section): void {
+    watcher?.reached('tombstone swept');
+    removeTombstone.call(this, section);
+  };
+  const { sweep } = KeyValues.prototype;
+  KeyValues.prototype.sweep = function (this: KeyValues): boolean {
+    const hasMore = sweep.call(this);
+    if (this.sweptRevision < this.compactedRevision)
+      watcher?.reached('sweeper waited for a reader');
+    return hasMore;
+  };
+  const { poll } = Checkpointer.prototype;
+  Checkpointer.prototype.poll = function (this: Checkpointer): void {
+    if (!this.hasRoom) watcher?.reached('applier waited for the store');
+    poll.call(this);
+  };
+}
+
+function install(): void {
+  const { start, step } = RaftCore.prototype;
+  RaftCore.prototype.start = function (this: RaftCore, isBootstrapped): readonly Effect[] {
+    const effects = start.call(this, isBootstrapped);
+    watcher?.stepped(null, effects);
+    return effects;
+  };
+  RaftCore.prototype.step = function (this: RaftCore, input: Input): readonly Effect[] {
+    const effects = step.call(this, input);
+    watcher?.stepped(input, effects);
+    return effects;
+  };
+  const { start: begin } = Driver.prototype;
+  Driver.prototype.start = function (this: Driver, isBootstrapped): void {
+    watcher?.started(this);
+    begin.call(this, isBootstrapped);
+  };
+  const { freeze } = Machine.prototype;
+  Machine.prototype.freeze = function (this: Machine, scope): FrozenState {
+    watcher?.frozen(this);
+    return freeze.call(this, scope);
+  };
+  const { takeCheckpoint } = Machine.prototype;
+  Machine.prototype.takeCheckpoint = function (this: Machine) {
+    watcher?.frozen(this);
+    return takeCheckpoint.call(this);
+  };
+  const { finish } = MachineRestoring.prototype;
+  MachineRestoring.prototype.finish = function (this: MachineRestoring): Machine {
+    const machine = finish.call(this);
+    watcher?.restored(machine);
+    return machine;
+  };
+  const { apply, applyConfiguration, applyNoop } = Machine.prototype;
+  Machine.prototype.apply = function (this: Machine, meta: ApplyMeta, command: Command): Reply {
+    const reply = apply.call(this, meta, command);
+    watcher?.applied(this, meta, command, reply);
+    return reply;
+  };
+  Machine.prototype.applyConfiguration = function (this: Machine, meta, configuration): void {
+    applyConfiguration.call(this, meta, configuration);
+    watcher?.applied(this, meta, null, null);
+  };
+  Machine.prototype.applyNoop = function (this: Machine, meta: ApplyMeta): void {
+    applyNoop.call(this, meta);
+    watcher?.applied(this, meta, null, null);
+  };
+}

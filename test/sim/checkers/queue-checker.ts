@@ -1,0 +1,54 @@
+/**
+ * Checks delays and idempotency keys against true time. No record is delivered before its delay has
+ * passed, and no idempotency key is used twice within its duration, regardless of changes of leader
+ * and of clocks. Who gets which record is checked by comparing replies with the model.
+ */
+
+import type { ApplyMeta, Command } from '../../../src/machine/commands/commands.js';
+import type { Index } from '../../../src/raft/types.js';
+import type { Marks } from '../marks.js';
+import { type MachineModel, textOf } from '../models/machine-model.js';
+import type { Moment } from './append-times.js';
+import { demand } from './violation.js';
+
+/** Checks delays and idempotency keys against true time. */
+export class QueueChecker {
+  readonly #model: MachineModel;
+  readonly #marks: Marks;
+  /** When each entry was appended, by the fastest clock. */
+  readonly #fastMillis: number[] = [];
+  /** The entry that last used each idempotency key. */
+  readonly #used = new Map<string, { readonly index: Index; readonly ttlMillis: number }>();
+
+  constructor(model: MachineModel, marks: Marks) {
+    this.#model = model;
+    this.#marks = marks;
+  }
+
+  /** Called after the model executed a committed command. */
+  applied({ fastMillis }: Moment, { index }: ApplyMeta, command: Command): void {
+    this.#fastMillis[index] = fastMillis;
+    const since = (start: Index): number =>
+      fastMillis - (this.#fastMillis[start] ?? Number.NEGATIVE_INFINITY);
+    for (const { seq, delays, wasLost } of this.#model.groups.delivered) {
+      if (wasLost) this.#marks.hit('record of a lost lease delivered again');
+      for (const { index: start, delayMillis } of delays) {
+        demand(
+          since(start) >= delayMillis,
+          () => `record ${seq} was delayed by ${delayMillis} ms, and came after ${since(start)} ms`,
+        );
+        this.#marks.hit('delayed record delivered');
+      }
+    }
+    if (command.op !== 'writeOnce' || this.#model.onceWritten !== index) return;
+    const key = textOf(command.key);
+    const before = this.#used.get(key);
+    this.#used.set(key, { index, ttlMillis: command.ttlMillis });
+    if (before === undefined) return;
+    demand(
+      since(before.index) >= before.ttlMillis,
+      () => `an idempotency key of ${before.ttlMillis} ms ended after ${since(before.index)} ms`,
+    );
+    this.#marks.hit('idempotency key expired');
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Checks that a reopened log contains exactly what was on disk, with or without pending writes. No
+ * term, vote or entry whose write was completed may be missing, and nothing may be changed.
+ */
+
+import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
+import type { Marks } from '../marks.js';
+import type { CommittedPrefixes } from './log-checker.js';
+import { type PrefixLog, prefixHash, type Shadow } from './tracked-member.js';
+import { demand } from './violation.js';
+
+/** Checks the result of opening a log, and updates the shadow to it. */
+export class RecoveryChecker {
+  readonly #marks: Marks;
+  readonly #committed: CommittedPrefixes;
+
+  constructor(marks: Marks, committed: CommittedPrefixes) {
+    this.#marks = marks;
+    this.#committed = committed;
+  }
+
+  opened(shadow: Shadow, recovered: RecoveredLog): void {
+    const { name, disk, pending } = shadow;
+    if (recovered.tornBytes > 0) this.#marks.hit('torn tail cut');
+    shadow.pending = [];
+    if (shadow.mayBeReplaced) this.#maybeReplaced(shadow, recovered);
+    let found = fits(shadow, recovered);
+    for (const { persist, hashes } of found ? [] : pending) {
+      if (persist.hardState !== null) shadow.hardState = persist.hardState;
+      if (persist.truncateFrom !== null) disk.cut(persist.truncateFrom);
+      found = fits(shadow, recovered);
+      for (let i = 0; !found && i < persist.entries.length; i++) {
+        const entry = persist.entries[i] as (typeof persist.entries)[number];
+        disk.add(entry.index, entry.term, hashes[i] as number);
+        found = fits(shadow, recovered);
+      }
+      if (!found) continue;
+      this.#marks.hit('write survived the crash it was in');
+      break;
+    }
+    demand(
+      found,
+      () =>
+        `${name} forgot: its log ends at ${recovered.lastIndex}, ` +
+        `term ${recovered.hardState.term}, ` +
+        `but its disk had ${disk.lastIndex}, term ${shadow.hardState.term}`,
+    );
+    checkTail(name, disk, recovered);
+    this.#checkBase(shadow, recovered);
+    shadow.memory.copy(disk);
+    shadow.commit = recovered.base.index;
+    shadow.logBase = recovered.base.index;
+    shadow.role = 'follower';
+    shadow.reads.clear();
+    const { base, origin, configurations } = recovered;
+    // A snapshot contains a configuration that its server never wrote.
+    shadow.configurationIndexes = base.index > origin.index ? [base.configurationIndex] : [];
+    for (const { index } of configurations) shadow.configurationIndexes.push(index);
+    const newest = configurations[configurations.length - 1];
+    shadow.configuration = newest?.configuration ?? base.configuration;
+    shadow.configurationIndex = newest?.index ?? base.configurationIndex;
+  }
+
+  /** A log replaced by a snapshot begins after it, without entries. Term and vote must be
+   * unchanged, because they are promises; `fits` checks them. */
+  #maybeReplaced(shadow: Shadow, { base, lastIndex }: RecoveredLog): void {
+    shadow.mayBeReplaced = false;
+    const { disk } = shadow;
+    const isOwn = base.index <= disk.lastIndex && disk.term(base.index) === base.term;
+    if (isOwn || base.index !== lastIndex) return;
+    this.#marks.hit('snapshot of another installed');
+    disk.replace(base.index, base.term, (index) => this.#committed.hash(index));
+  }
+
+  /** The base of a log must be a committed entry of that log, so that it cannot be truncated. */
+  #checkBase({ name, disk }: Shadow, { base, origin }: RecoveredLog): void {
+    demand(origin.index === disk.baseIndex, () => `${name} forgot where its log began`);
+    if (base.index === origin.index) return;
+    this.#marks.hit('started from a compacted log');
+    const isOwn = base.term === disk.term(base.index) && base.index <= disk.lastIndex;
+    const isCommitted = disk.hash(base.index) === this.#committed.hash(base.index);
+    demand(
+      isOwn && isCommitted && base.index <= this.#committed.commitMax,
+      () => `${name} is based on entry ${base.index} of term ${base.term}, which is not committed`,
+    );
+  }
+}
+
+function fits({ disk, hardState }: Shadow, recovered: RecoveredLog): boolean {
+  const { lastIndex, termRuns, hardState: found } = recovered;
+  const lastTerm = termRuns[termRuns.length - 1]?.term ?? recovered.base.term;
+  return (
+    disk.lastIndex === lastIndex &&
+    (lastIndex === disk.baseIndex || disk.term(lastIndex) === lastTerm) &&
+    found.term === hardState.term &&
+    found.vote === hardState.vote
+  );
+}
+
+/** Every entry that is returned must be the one that was written. */
+function checkTail(name: string, disk: PrefixLog, { tail }: RecoveredLog): void {
+  const first = tail[0];
+  if (first === undefined) return;
+  let hash = disk.hash(first.index - 1);
+  for (const entry of tail) {
+    hash = prefixHash(hash, entry);
+    demand(
+      hash === disk.hash(entry.index),
+      () => `${name} read back another entry ${entry.index} than it wrote`,
+    );
+  }
+}

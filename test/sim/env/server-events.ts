@@ -1,0 +1,49 @@
+/**
+ * Events of a simulated server. From them the checkers know what is on its disk and what it has
+ * sent.
+ */
+
+import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { Index, Membership } from '../../../src/raft/types.js';
+import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
+import type { ControlMessage } from '../../../src/wire/peer/peer-messages.js';
+import type { ServerRun } from '../checkers/bootstrap-checker.js';
+import type { Shadow } from '../checkers/tracked-member.js';
+import type { StoreWatcher } from './sim-store.js';
+
+/** Receives the events of a server. */
+export interface ServerEvents extends StoreWatcher {
+  /** The log is open. Returns the shadow of this member. */
+  opened(place: Membership, opened: OpenedWal): Shadow;
+  persisted(shadow: Shadow): void;
+  /** The log will drop its entries up to this one. */
+  compacts(index: Index): void;
+  /** A snapshot may replace the beginning of its log. */
+  installs(shadow: Shadow): void;
+  /** The log has free space again, or has run out of it. */
+  spaceChanged(hasSpace: boolean): void;
+  sending(shadow: Shadow, frame: Uint8Array): void;
+  /** Scrubbing found damage. */
+  damaged(finding: ScrubFinding): void;
+  /** The server sends a control message. */
+  saying(run: ServerRun, message: ControlMessage): void;
+  /** The server's run (peer id and incarnation), as on its disk. */
+  supervisor(run: ServerRun): void;
+  /** The server has created a cluster alone. */
+  bootstrapped(): void;
+  /** The server was started like a first one and found no cluster that has it as a member. @returns
+   * whether it may create one */
+  wouldCreate(): boolean;
+  /** The server's signature is on disk. */
+  signed(run: ServerRun, bootstrap: SignedBootstrap): void;
+  /** The server's membership is on disk. */
+  placed(): void;
+  /** A restarted server sent a handshake before this one had noticed the end of its previous
+   * run. */
+  secondRun(): void;
+  /** The server was removed from the cluster. */
+  removed(): void;
+  /** The server has ended: as requested, or because of a failure. */
+  ended(how: 'stopped' | 'failed', reason: string): void;
+}

@@ -1,0 +1,46 @@
+/**
+ * How simulated servers create a cluster: alone, with a record like that of
+ * src/server/folder/bootstrap.ts but without randomness, or together, with the file in their data
+ * folder (src/server/folder/data-folder.ts).
+ */
+
+import type { FoundingMember, SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import {
+  bootstrapBase,
+  bootstrapRecord,
+  clusterIdOf,
+  signRecord,
+} from '../../../src/membership/bootstrap/bootstrap-record.js';
+import type { LogBase } from '../../../src/raft/types.js';
+import { sha256 } from '../checkers/bootstrap-checker.js';
+import { simSigner } from './sim-signer.js';
+
+/** The name of the cluster in every world. */
+export const clusterName = 'sim';
+
+/** Parameters of a server in a world with joint creation. */
+export interface BootstrapHabits {
+  /** EXPECT of this server; null: it only joins. */
+  readonly expect: number | null;
+  readonly randomHex: () => string;
+}
+
+/** Creates the record of a cluster with one founding member. */
+export function bootstrappedAlone(foundingMember: FoundingMember): {
+  readonly clusterId: string;
+  readonly base: LogBase;
+  readonly signed: SignedBootstrap;
+} {
+  const record = bootstrapRecord(clusterName, [foundingMember], 'c0ffeec0ffeec0ff');
+  const signatures = [signRecord(record, simSigner(foundingMember.peerId))];
+  const signed = { record, signatures };
+  return { clusterId: clusterIdOf(record, sha256), base: bootstrapBase(record), signed };
+}
+
+/** The base of a log with this many founding members. Only their identities are placeholders. */
+export function baseOf(foundingMembers: number): LogBase {
+  const nobodies = Array.from({ length: foundingMembers }, (_, i) => {
+    return { peerId: `p${i}`, incarnation: '', name: '' };
+  });
+  return bootstrapBase(bootstrapRecord(clusterName, nobodies, ''));
+}

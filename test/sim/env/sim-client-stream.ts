@@ -1,0 +1,144 @@
+/**
+ * One end of a client's stream in the simulated network: frames in order, a bounded queue, an end.
+ * It follows the port (src/transport/api/transport.ts). The network transports the frames, and
+ * those in transit are lost when the connection breaks.
+ */
+
+import type { ClientProof, ClientStream } from '../../../src/transport/api/transport.js';
+import { guest } from '../models/auth-model.js';
+import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
+import type { Network } from './network.js';
+
+/** Options of a stream. */
+export interface StreamOptions {
+  /** Bytes in transit above which `send` refuses. */
+  readonly bytesMax: number;
+  readonly network: Network;
+}
+
+/** One end of a client's stream. */
+export class SimClientStream implements ClientStream, EndEvents {
+  readonly clientId: string;
+  readonly remoteAddress: string;
+  readonly isOnThisHost = false;
+  readonly #end: ConnectionEnd;
+  readonly #options: StreamOptions;
+  #heardMillis: number;
+  #underWayBytes = 0;
+  #out: Uint8Array[] = [];
+  #outBytes = 0;
+  #isFlushing = false;
+  #isRefusing = false;
+  #isClosing = false;
+  #over: string | null = null;
+  #early: Uint8Array[] = [];
+  #onFrames: ((frames: readonly Uint8Array[]) => void) | null = null;
+  #onDrain: () => void = () => {};
+  #onClose: ((reason: string) => void) | null = null;
+
+  constructor(
+    end: ConnectionEnd,
+    names: { readonly clientId: string; readonly address: string },
+    options: StreamOptions,
+  ) {
+    this.#end = end;
+    this.clientId = names.clientId;
+    this.remoteAddress = names.address;
+    this.#heardMillis = end.process.monotonicMillis();
+    this.#options = options;
+    end.events = this;
+  }
+
+  /** A certificate names the guest. All other clients have the secret. */
+  get proof(): ClientProof {
+    const hasSecret = !this.#end.other.process.name.startsWith(guest);
+    const certifiedName = hasSecret ? undefined : guest;
+    return { host: this.clientId, hasSecret, certifiedName, needsLogin: false };
+  }
+
+  /** There are no keepalives here, so a busy server is considered dead. */
+  get silentMillis(): number {
+    return this.#end.process.monotonicMillis() - this.#heardMillis;
+  }
+
+  send(frames: readonly Uint8Array[]): boolean {
+    if (this.#isClosing || this.#over !== null) return false;
+    let bytes = 0;
+    for (const frame of frames) bytes += frame.length;
+    const waiting = this.#underWayBytes + this.#outBytes;
+    if (waiting > 0 && waiting + bytes > this.#options.bytesMax) {
+      this.#isRefusing = true;
+      return false;
+    }
+    for (const frame of frames) this.#out.push(frame);
+    this.#outBytes += bytes;
+    if (this.#isFlushing) return true;
+    this.#isFlushing = true;
+    this.#end.process.afterTurn(() => this.#flush());
+    return true;
+  }
+
+  onFrames(handler: (frames: readonly Uint8Array[]) => void): void {
+    this.#onFrames = handler;
+    if (this.#early.length === 0) return;
+    this.#end.process.afterTurn(() => {
+      const early = this.#early;
+      this.#early = [];
+      if (early.length > 0) this.#onFrames?.(early);
+    });
+  }
+
+  onDrain(handler: () => void): void {
+    this.#onDrain = handler;
+  }
+
+  onClose(handler: (reason: string) => void): void {
+    this.#onClose = handler;
+    const reason = this.#over;
+    if (reason !== null) this.#end.process.afterTurn(() => handler(reason));
+  }
+
+  close(): void {
+    if (this.#isClosing || this.#over !== null) return;
+    this.#isClosing = true;
+    this.#flush();
+    this.#options.network.close(this.#end, 'the other side closed the stream');
+    this.#end.process.afterTurn(() => this.closed('the stream was closed here'));
+  }
+
+  packet(packet: Packet): void {
+    if (packet.kind !== 'frames' || this.#over !== null) return;
+    this.#heardMillis = this.#end.process.monotonicMillis();
+    const sender = this.#end.other.events;
+    if (sender instanceof SimClientStream) sender.#arrived(packet.bytes);
+    if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...packet.frames);
+    else this.#onFrames(packet.frames);
+  }
+
+  closed(reason: string): void {
+    if (this.#over !== null) return;
+    this.#over = reason;
+    this.#onClose?.(reason);
+  }
+
+  #flush(): void {
+    this.#isFlushing = false;
+    if (this.#out.length === 0) return;
+    const frames = this.#out;
+    const bytes = this.#outBytes;
+    this.#out = [];
+    this.#outBytes = 0;
+    this.#underWayBytes += bytes;
+    this.#options.network.transmit(this.#end, { kind: 'frames', channel: 'client', frames, bytes });
+  }
+
+  /** Frees space when the other side has received `bytes`. */
+  #arrived(bytes: number): void {
+    this.#underWayBytes -= bytes;
+    if (!this.#isRefusing || this.#underWayBytes * 2 > this.#options.bytesMax) return;
+    this.#isRefusing = false;
+    this.#end.process.after(this.#options.network.latency(), () => {
+      if (this.#over === null) this.#onDrain();
+    });
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * The real front ends that a simulated server has besides the native one. Each reads the bytes of a
+ * socket (sim-socket.ts). A client reaches one by `network.dial`, with the protocol as the purpose.
+ *
+ * A protocol has the name of its kind in swarm.ts. Only worlds of that kind have the front end, so
+ * all others are unaffected. To add a protocol, add its kind and a row to `fronts`.
+ */
+
+import { createHash } from 'node:crypto';
+import type { Socket } from 'node:net';
+import type { Log } from '../../../src/base/log.js';
+import { Meters } from '../../../src/base/meters.js';
+import { Rng } from '../../../src/base/rng.js';
+import type { Front } from '../../../src/front/base/front.js';
+import type { Gate } from '../../../src/front/base/gate.js';
+import { etcdApi } from '../../../src/front/etcd/etcd-api.js';
+import { GrpcFront } from '../../../src/front/grpc/grpc-front.js';
+import { ZooKeeperFront } from '../../../src/front/zookeeper/zookeeper-front.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
+import { nodeLogins } from '../../../src/server/auth/node-logins.js';
+import { etcdStorage } from '../../../src/server/migration/etcd-storage.js';
+import { testGate } from '../../front/test-gate.js';
+import { guest } from '../models/auth-model.js';
+import { type FaultClass, usersClass } from '../swarm.js';
+import type { ConnectionEnd } from './connection.js';
+import type { Network, Protocol } from './network.js';
+import type { SimProcess } from './sim-process.js';
+import { SimSocket } from './sim-socket.js';
+
+/** What a front end gets from its server. */
+export interface FrontDeps {
+  readonly process: SimProcess;
+  readonly network: Network;
+  readonly log: Log;
+}
+
+/** A front end, and how it accepts a connection. */
+interface Hosted {
+  readonly front: Front;
+  /** @param user whom the client's certificate names, in worlds with users */
+  readonly accept: (socket: Socket, user: string | undefined) => void;
+}
+
+const fronts: Readonly<Record<Protocol, (deps: FrontDeps, gate: () => Gate | null) => Hosted>> = {
+  etcd: etcdFront,
+  zookeeper: zooKeeperFront,
+};
+
+/** These front ends of one run of a server. */
+export class SimFronts {
+  /** For all front ends of the server. */
+  gate: () => Gate | null;
+  readonly #network: Network;
+  readonly #hasUsers: boolean;
+  readonly #hosted = new Map<string, Hosted>();
+
+  constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
+    this.#network = deps.network;
+    this.#hasUsers = kinds.has(usersClass);
+    this.gate = testGate(replica, deps.process);
+    for (const [protocol, create] of Object.entries(fronts)) {
+      if (!kinds.has(protocol as Protocol)) continue;
+      const hosted = create(deps, () => this.gate());
+      const { front } = hosted;
+      front.serve(replica);
+      if (front instanceof GrpcFront) this.gate = () => front.gate;
+      this.#hosted.set(protocol, hosted);
+    }
+  }
+
+  accept(protocol: Protocol, end: ConnectionEnd): void {
+    const socket = new SimSocket(end, this.#network);
+    const user = end.other.process.name.startsWith(guest) ? guest : 'root';
+    const { accept } = this.#hosted.get(protocol) as Hosted;
+    accept(socket as unknown as Socket, this.#hasUsers ? user : undefined);
+  }
+
+  /** See `Front.leave`. */
+  leave(): void {
+    for (const { front } of this.#hosted.values()) front.leave();
+  }
+}
+
+function etcdFront({ process: clock, log }: FrontDeps): Hosted {
+  const rng = new Rng(clock.number);
+  const options = {
+    hash: (text: string) => createHash('sha256').update(text).digest(),
+    random: () => rng.uint32(),
+    // Both are small, so that watches often meet them.
+    txnOpsMax: 128,
+    requestBytesMax: 1_572_864,
+    storage: etcdStorage,
+    progressMillis: 700,
+    watchBytesMax: 500,
+  };
+  const front = new GrpcFront({
+    clock,
+    log,
+    hostNames: [],
+    logins: {
+      ...nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
+      // A random key would make each run of a seed different.
+      newKey: () => new Uint8Array(32).fill(clock.number),
+    },
+    apis: (backend) => [etcdApi(backend, options)],
+  });
+  return {
+    front,
+    accept: (socket, certifiedName) =>
+      front.accept(socket, { isOnThisHost: false, usesTls: false, certifiedName }),
+  };
+}
+
+function zooKeeperFront({ process: clock, log }: FrontDeps, gate: () => Gate | null): Hosted {
+  const rng = new Rng(clock.number);
+  const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 1000, heldBytesMax: 2 ** 24 };
+  const front = new ZooKeeperFront(
+    { timeoutMillisMin: 1000, timeoutMillisMax: 40_000, ...limits },
+    {
+      ...{ clock, log, gate, meters: new Meters(clock), superDigest: null, saslUsers: null },
+      hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
+      randomBytes: (length) => Uint8Array.from({ length }, () => rng.below(256)),
+      describe: () => ({}),
+    },
+  );
+  const client = { remoteAddress: 'a client', isOnThisHost: false, identities: [] };
+  return {
+    front,
+    accept: (socket, certifiedName) => front.accept(socket, { ...client, certifiedName }),
+  };
+}

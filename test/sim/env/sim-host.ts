@@ -1,0 +1,386 @@
+/**
+ * A simulated machine: an address, a disk, and the server that runs there, one run after another.
+ * It carries out faults (kill, power cut, lost disk) and tracks which ends of a server they
+ * explain. Any other end is a violation.
+ */
+
+import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { Membership } from '../../../src/raft/types.js';
+import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
+import type { ServerRun } from '../checkers/bootstrap-checker.js';
+import type { Shadow } from '../checkers/tracked-member.js';
+import { demand, Violation } from '../checkers/violation.js';
+import { witnessOf } from '../faults/lost-disks.js';
+import { newerVersion, olderVersion } from '../faults/upgrades.js';
+import type { Mark } from '../marks.js';
+import { upgradesClass } from '../swarm.js';
+import type { World } from '../world.js';
+import { Media } from './disk-contents.js';
+import type { ServerEvents } from './server-events.js';
+import { type DiskHabits, SimDisk } from './sim-disk.js';
+import type { SimProcess } from './sim-process.js';
+import { SimServer } from './sim-server.js';
+import { StoreFile, type StoreWatcher } from './sim-store.js';
+
+/** An operation fails with EIO, the disk is full, or a bit flips on disk or in memory. */
+type DiskFault = 'fails' | 'full' | 'rots' | 'flips';
+
+/** A simulated machine. */
+export class SimHost {
+  readonly number: number;
+  readonly name: string;
+  readonly address: string;
+  readonly media = new Media();
+  readonly habits: DiskHabits;
+  process: SimProcess | null = null;
+  server: SimServer | null = null;
+  /** Faults that its disk had or may have. They explain the end of a server. */
+  readonly diskFaults = new Set<DiskFault>();
+  /** The server was removed from the cluster and has ended. */
+  isRemoved = false;
+  /** The server must not be started now, because a fault needs it to be down. */
+  isHeld = false;
+  /** The disk was found damaged when a log was opened. The server cannot start with it. */
+  isDamaged = false;
+  /** The newest machine version that its program supports (upgrades.ts). */
+  knows = olderVersion;
+  /** The program was downgraded, so it may find data that it does not support. */
+  isSetBack = false;
+  /** Error of the machine's clock, the same for all its processes, milliseconds. */
+  #wallAheadMillis = 0;
+  /** EXPECT; null: its server does not create a cluster together with others. */
+  expect: number | null = null;
+  /** The next start is without EXPECT, because the operator forgot it. */
+  isExpectForgotten = false;
+  /** Its disk contains a membership in a cluster. */
+  hasPlace = false;
+  /** It lost its disk and is started without PEERS and EXPECT. */
+  #looksFirst = false;
+  readonly #world: World;
+  #seeds: readonly string[];
+  #folders = 1;
+  /** A server was already started on the present folder. */
+  #isUsed = false;
+  /** Incarnation of the present folder if it was renewed; null: the original one. */
+  #renewed: string | null = null;
+  #disk: SimDisk | null = null;
+
+  constructor(world: World, number: number, seeds: readonly string[]) {
+    this.#world = world;
+    this.number = number;
+    this.name = `s${number}`;
+    this.address = addressOf(number);
+    this.#seeds = seeds;
+    this.habits = { ...world.swarm.disk };
+  }
+
+  get isUp(): boolean {
+    return this.process !== null;
+  }
+
+  /** What the checkers know about the member whose disk this is. */
+  get shadow(): Shadow | null {
+    return this.server?.shadow ?? null;
+  }
+
+  /** Key and incarnation of the present folder. */
+  get run(): ServerRun {
+    const made = `${this.number}`.padStart(8, 'a') + `${this.#folders}`.padStart(8, '0');
+    return { peerId: `${this.name}p${this.#folders}`, incarnation: this.#renewed ?? made };
+  }
+
+  get incarnation(): string {
+    return this.run.incarnation;
+  }
+
+  /** Changes the error of the machine's clock. */
+  stepWall(millis: number): void {
+    this.#wallAheadMillis += millis;
+    this.process?.stepWall(millis);
+  }
+
+  start(): void {
+    if (this.process !== null) return;
+    // Key and incarnation are new at each start until they are on disk.
+    if (this.#isUsed && !this.media.list('/data').includes('identity.json')) this.#folders += 1;
+    this.#isUsed = true;
+    const world = this.#world;
+    const process = world.newProcess(this.name);
+    process.stepWall(this.#wallAheadMillis);
+    process.tenant = this;
+    const disk = new SimDisk(this.media, this.habits, process, world.chances.disk);
+    const { name, address, number, run } = this;
+    const server = new SimServer(
+      {
+        name,
+        address,
+        host: number,
+        seeds: this.#seeds,
+        looksFirst: this.#looksFirst,
+        identity: run,
+        bootstrap: world.bootstrapHabits(this.isExpectForgotten ? null : this.expect),
+        versions: world.versionsOf(this.knows),
+        isOld: world.swarm.faults.has(upgradesClass) && this.knows === olderVersion,
+        swarm: world.swarm,
+      },
+      {
+        process,
+        disk,
+        network: world.network,
+        rng: world.chances.nodes,
+        gossipRng: world.chances.gossip,
+        log: world.log(name),
+        events: this.#events(process),
+      },
+    );
+    this.process = process;
+    this.server = server;
+    this.#disk = disk;
+    world.trace.event(`${name} starts`);
+    world.scheduler.at(world.scheduler.nowMillis, process, () => server.start());
+  }
+
+  /** Kills the process. With `power` the machine loses power, and the disk loses unsynced data. */
+  kill(power: boolean): void {
+    const { process } = this;
+    if (process === null) return;
+    const { trace, marks, network, chances } = this.#world;
+    if (this.server?.isStarting === true) marks.hit('crash during recovery');
+    if (this.server?.shadow?.leads === true) marks.hit('leader crashed');
+    if (this.isBootstrap) marks.hit('crash while bootstrap');
+    if (this.media.list('/data/log').includes('manifest.tmp')) marks.hit('crash while compacting');
+    trace.event(`${this.name} ${power ? 'loses power' : 'is killed'}`);
+    this.#endProcess(process, power);
+    network.deafen(this.address, power);
+    if (!power) return;
+    marks.hit('power cut');
+    this.media.powerCut(chances.disk, this.habits.names);
+  }
+
+  /** Whether it is to create a cluster with others and has not joined one yet. */
+  get isBootstrap(): boolean {
+    return this.expect !== null && !this.hasPlace;
+  }
+
+  /** The next start runs the newer program. */
+  upgrade(): void {
+    this.knows = newerVersion;
+  }
+
+  /** The next start runs the older program. */
+  setBack(): void {
+    this.knows = olderVersion;
+    this.isSetBack = true;
+  }
+
+  /** Stops the server gracefully. */
+  stop(): void {
+    this.#world.trace.event(`${this.name} is asked to stop`);
+    this.server?.stop();
+  }
+
+  /** Loses the disk and everything on it. The next start is a new server. */
+  wipe(): void {
+    this.kill(true);
+    this.#world.trace.event(`${this.name} loses its disk`);
+    this.media.wipe();
+    this.#folders += 1;
+    this.#isUsed = false;
+    this.#looksFirst = false;
+    this.server = null;
+    this.#renewed = null;
+    this.hasPlace = false;
+    if (!this.#world.mayExpect(this)) this.expect = null;
+    this.isRemoved = false;
+    this.isDamaged = false;
+    this.diskFaults.clear();
+    Object.assign(this.habits, { failNext: null, spaceBytes: Number.POSITIVE_INFINITY });
+    this.#seeds = this.#world.addresses().filter((address) => address !== this.address);
+  }
+
+  /** From now on the server is started like a first one: with neither PEERS nor EXPECT. */
+  forgetPeers(): void {
+    this.#seeds = [];
+    this.expect = null;
+    this.#looksFirst = true;
+  }
+
+  /** The operator gives all addresses to a server that has not found a cluster yet. */
+  reseed(): void {
+    if (this.shadow === null && !this.isRemoved && this.#seeds.length > 0) this.#nameAll();
+  }
+
+  /** Does the same for a server whose configured addresses have all left for good. */
+  reseedIfLost(): void {
+    const gone = new Set(
+      this.#world.hosts.filter((host) => host.isRemoved).map((host) => host.address),
+    );
+    const isLast = this.#world.hosts.every((host) => host === this || host.isRemoved);
+    if (this.isRemoved || this.#seeds.length === 0 || isLast) return;
+    if (this.#seeds.every((address) => gone.has(address))) this.#nameAll();
+  }
+
+  #nameAll(): void {
+    this.kill(false);
+    this.isExpectForgotten = false;
+    this.#seeds = this.#world.addresses().filter((address) => address !== this.address);
+  }
+
+  #endProcess(process: SimProcess, isDark: boolean): void {
+    process.end();
+    this.#disk?.processEnded();
+    this.#world.network.processEnded(process, isDark);
+    this.process = null;
+  }
+
+  #events(process: SimProcess): ServerEvents {
+    const { checkers, bootstrap, trace, marks } = this.#world;
+    return {
+      ...this.#storeEvents(process),
+      opened: (place: Membership, { recovered }: OpenedWal) => {
+        trace.event(`${this.name} has log ${recovered.base.index}…${recovered.lastIndex}`);
+        checkers.check(() => bootstrap.opened(place, recovered.origin));
+        return checkers.opened(place.memberId, this.name, recovered);
+      },
+      persisted: (shadow) => checkers.persisted(shadow),
+      installs: (shadow) => {
+        trace.event(`${this.name} installs a snapshot`);
+        shadow.mayBeReplaced = true;
+      },
+      damaged: (finding) => this.#damageFound(finding),
+      spaceChanged: (hasSpace) => marks.hit(hasSpace ? 'disk full ridden out' : 'disk full'),
+      sending: (shadow, frame) => checkers.sending(shadow, frame),
+      saying: (run, message) => checkers.check(() => bootstrap.said(run, message)),
+      supervisor: ({ incarnation }) => {
+        if (incarnation === this.incarnation) return;
+        this.#renewed = incarnation;
+        trace.event(`${this.name} starts over`);
+        marks.hit('bootstrap started over');
+      },
+      bootstrapped: () => {
+        this.#seeds = [];
+      },
+      wouldCreate: () => {
+        const witness = witnessOf(this.#world, this);
+        checkers.check(() => {
+          demand(witness === null, () => {
+            return `${this.name} would create a second cluster beside ${witness}, which misses it`;
+          });
+        });
+        marks.hit('second cluster prevented by the operator');
+        const { scheduler } = this.#world;
+        scheduler.at(scheduler.nowMillis, null, () => {
+          if (this.process !== process) return;
+          this.wipe();
+          this.start();
+        });
+        return false;
+      },
+      signed: (run: ServerRun, signed: SignedBootstrap) => {
+        checkers.check(() => bootstrap.signed(run, signed));
+        this.#world.onSigned?.(this);
+      },
+      placed: () => {
+        if (this.isBootstrap) marks.hit('founded together');
+        if (this.#looksFirst) marks.hit('lost disk found its cluster');
+        this.hasPlace = true;
+      },
+      secondRun: () => marks.hit('restart met its old connection'),
+      removed: () => {
+        this.isRemoved = true;
+        marks.hit('server notified of its removal');
+      },
+      ended: (how, reason) => {
+        if (this.process !== process) return;
+        trace.event(`${this.name} ends: ${reason}`);
+        this.#endProcess(process, false);
+        this.#world.network.deafen(this.address, false);
+        if (how === 'failed') this.#failed(reason);
+      },
+    };
+  }
+
+  /** The store is never ahead of the durable log, and the log begins within the store. */
+  #storeEvents(process: SimProcess): StoreWatcher & Pick<ServerEvents, 'compacts'> {
+    const { checkers, marks, scheduler } = this.#world;
+    return {
+      reached: (mark) => marks.hit(mark),
+      isChecking: () => checkers.isChecking || scheduler.current !== process,
+      checkpointed: (index) => {
+        if (!process.isUp) marks.hit('batch of the store survived the crash it was in');
+        const { lastIndex } = (this.shadow as Shadow).disk;
+        checkers.check(() => {
+          demand(index <= lastIndex, () => `${this.name} stores ${index}, ahead of its log`);
+        });
+      },
+      compacts: (index) => {
+        const stored = StoreFile.on(this.media)?.checkpointIndex ?? 0;
+        const indexMax = Math.max(stored, (this.shadow as Shadow).logBase);
+        checkers.check(() => {
+          demand(index <= indexMax, () => `${this.name} compacts to ${index}, ahead of its store`);
+        });
+      },
+    };
+  }
+
+  /** Reported damage is a violation unless bit rot or a disk fault was injected there. */
+  #damageFound({ file, offset, reason }: ScrubFinding): void {
+    const { marks, checkers } = this.#world;
+    const name = file.slice(file.lastIndexOf('/') + 1);
+    const { diskFaults } = this;
+    if (diskFaults.has('rots') || diskFaults.has('fails')) marks.hit('damage found by scrubbing');
+    else {
+      checkers.check(() => {
+        throw new Violation(`${this.name} finds damage in ${name} at byte ${offset}: ${reason}`);
+      });
+    }
+  }
+
+  /** An old server delays an upgrade, except for one that became a member just then. */
+  #mayBeTooOld(): boolean {
+    const { id, configuration } = this.shadow as Shadow;
+    return this.isSetBack || !configuration.voters.includes(id);
+  }
+
+  #failed(reason: string): void {
+    const { marks, checkers } = this.#world;
+    if (reason.includes('install a newer version') && this.#mayBeTooOld()) {
+      marks.hit('older server ended at a newer version');
+      return this.upgrade();
+    }
+    const fault = faultIn(reason);
+    // A running member survives a full disk. One that is joining or opening its log may end.
+    const isOpening = this.server?.isStarting === true || reason.includes('cannot be installed');
+    const isEnd = fault !== 'full' || !this.hasPlace || isOpening;
+    if (fault === null || !this.diskFaults.has(fault) || !isEnd) {
+      checkers.check(() => {
+        throw new Violation(`${this.name} ended by itself: ${reason}`);
+      });
+    } else if (fault === 'rots' || fault === 'flips') {
+      this.isDamaged = true;
+      marks.hit(fault === 'rots' ? markOfDamage(reason) : 'harmed state found');
+    } else marks.hit(fault === 'full' ? 'disk full' : 'disk failed');
+  }
+}
+
+/** The address of a host's server. */
+export function addressOf(number: number): string {
+  return `10.0.0.${number}:5555`;
+}
+
+/** Where a server has found the damage for which it ended. */
+function markOfDamage(reason: string): Mark {
+  if (!reason.includes('the store is damaged')) return 'damage detected at opening';
+  return reason.includes('the log begins at')
+    ? 'store damage found at opening'
+    : 'member stopped for its damaged store';
+}
+
+/** The disk fault that explains the end of a server; null: none. */
+function faultIn(reason: string): DiskFault | null {
+  if (reason.includes('state of this server differs')) return 'flips';
+  if (/DAMAGED|damaged/.test(reason)) return 'rots';
+  if (reason.includes('ENOSPC')) return 'full';
+  return reason.includes('EIO') ? 'fails' : null;
+}

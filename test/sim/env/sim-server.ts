@@ -1,0 +1,470 @@
+/**
+ * A simulated server. It combines what src/server/server.ts and data-folder.ts combine, over the
+ * simulated disk, network and clock, and opens and writes files in the same order. Two things
+ * differ: keys, and the nonce of a server that creates a cluster alone, are not random; and a
+ * signature is looked for only in worlds with joint creation.
+ */
+
+import { crc32 } from 'node:zlib';
+import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { Log } from '../../../src/base/log.js';
+import { Rng } from '../../../src/base/rng.js';
+import { NativeFront } from '../../../src/front/native/native-front.js';
+import type { MachineVersions } from '../../../src/machine/versions.js';
+import type { LogBase, Membership } from '../../../src/raft/types.js';
+import type { DataFolder, OpenedLog } from '../../../src/replica/data-folder.js';
+import type { BootstrapPlan, BootstrapStore } from '../../../src/replica/join/bootstrap-runner.js';
+import { Replica } from '../../../src/replica/replica.js';
+import type { Checksum, DiskError, Done } from '../../../src/storage/disk/disk.js';
+import {
+  type Identity,
+  loadAddressBook,
+  loadBootstrap,
+  loadIdentity,
+  saveAddressBook,
+  saveBootstrap,
+  saveIdentity,
+} from '../../../src/storage/folder/folder-files.js';
+import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
+import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
+import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
+import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
+import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
+import type { Channel, ClientStream } from '../../../src/transport/api/transport.js';
+import { decodeControl } from '../../../src/wire/peer/peer-codec.js';
+import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
+import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
+import type { Shadow } from '../checkers/tracked-member.js';
+import { OldReplica } from '../faults/upgrades.js';
+import { livesClass, type Swarm } from '../swarm.js';
+import type { Network } from './network.js';
+import type { ServerEvents } from './server-events.js';
+import { type BootstrapHabits, bootstrappedAlone, clusterName } from './sim-bootstrap.js';
+import type { SimDisk } from './sim-disk.js';
+import { SimFronts } from './sim-fronts.js';
+import type { SimProcess } from './sim-process.js';
+import { simSigner } from './sim-signer.js';
+import { incomingPath, newHash, scrubOf, snapshotFolder, withState } from './sim-snapshots.js';
+import { storePath } from './sim-store.js';
+import { SimTransport } from './sim-transport.js';
+import { watchedLog } from './watched-log.js';
+
+const folder = '/data';
+const logFolder = '/data/log';
+
+/** Maximum time for the leadership transfer of a stopping leader, milliseconds (server.ts). */
+const handOverMillisMax = 600;
+
+/** Ends opening a log. `opened` is null exactly when the log cannot be opened. */
+type OpenedDone = (error: DiskError | null, opened: OpenedLog | null) => void;
+
+const checksum: Checksum = (bytes, seed) => crc32(bytes, seed);
+
+/** Parameters of a server. */
+export interface ServerPlan {
+  readonly name: string;
+  readonly address: string;
+  readonly host: number;
+  /** Addresses to ask for a cluster; empty: the server creates one. */
+  readonly seeds: readonly string[];
+  /** True when a cluster may exist that has this server as a member. */
+  readonly looksFirst: boolean;
+  /** Whether the server uses mDNS. @default false */
+  readonly hasMdns?: boolean;
+  /** Key and incarnation for a new data folder. */
+  readonly identity: ServerRun;
+  /** Null: no joint creation in this world. */
+  readonly bootstrap: BootstrapHabits | null;
+  /** The machine versions that its program supports. */
+  readonly versions: MachineVersions;
+  /** Whether it runs the older program, before the upgrade. */
+  readonly isOld: boolean;
+  readonly swarm: Swarm;
+}
+
+/** The environment of a server. */
+export interface ServerDeps {
+  readonly process: SimProcess;
+  readonly disk: SimDisk;
+  readonly network: Network;
+  readonly rng: Rng;
+  readonly gossipRng: Rng;
+  readonly log: Log;
+  readonly events: ServerEvents;
+}
+
+/** One run of a server. */
+export class SimServer {
+  /** Null until the server is a member. */
+  shadow: Shadow | null = null;
+  /** True while the server opens its folder. */
+  isStarting = true;
+  replica: Replica | null = null;
+  /** The log that was opened last. */
+  store: OpenedWal['store'] | null = null;
+  readonly #plan: ServerPlan;
+  readonly #deps: ServerDeps;
+  #fronts: readonly Pick<NativeFront, 'leave'>[] = [];
+  #identity: Identity | null = null;
+  /** Whether the identity is on disk. */
+  #isKept = false;
+  readonly #keeping: Done[] = [];
+  #stopping = false;
+
+  constructor(plan: ServerPlan, deps: ServerDeps) {
+    this.#plan = plan;
+    this.#deps = deps;
+  }
+
+  start(): void {
+    const checked = this.#checked();
+    loadIdentity(checked, (error, identity) => {
+      if (error !== null) return this.#fail(error.message);
+      this.#isKept = identity !== null;
+      if (identity !== null) return this.#loaded(identity);
+      if (this.#deps.disk.media.list(logFolder).length > 0) {
+        return this.#fail('DAMAGED: a log but no identity');
+      }
+      const { peerId, incarnation } = this.#plan.identity;
+      // Written only when it is needed (data-folder.ts).
+      this.#loaded({ privateKey: Buffer.from(peerId), incarnation, membership: null });
+    });
+  }
+
+  /** Stops gracefully: transfers leadership, answers pending calls, closes. */
+  stop(): void {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    const { replica } = this;
+    if (replica === null) return this.#deps.events.ended('stopped', 'before it was up');
+    let isOver = false;
+    const next = (): void => {
+      if (isOver) return;
+      isOver = true;
+      late.cancel();
+      for (const front of this.#fronts) front.leave();
+      replica.stop().then(
+        () => this.#deps.events.ended('stopped', 'stopped'),
+        (error: unknown) => this.#fail(String(error)),
+      );
+    };
+    const late = this.#deps.process.after(handOverMillisMax, next);
+    replica.handOver(next);
+  }
+
+  /** As in server.ts: it ends in order, after its directory is marked. The repair needs that. */
+  #distrusted(replica: Replica, reason: string): void {
+    const { disk, process } = this.#deps;
+    process.isDistrusted = true;
+    queueMicrotask(() => {
+      for (const front of this.#fronts) front.leave();
+    });
+    if (this.#stopping) return;
+    this.#stopping = true;
+    disk.syncDirectory(folder, () => {
+      replica.stop().then(
+        () => this.#fail(reason),
+        (error: unknown) => this.#fail(`it cannot stop for its repair: ${(error as Error).name}`),
+      );
+    });
+  }
+
+  #loaded(identity: Identity): void {
+    this.#identity = identity;
+    const { events } = this.#deps;
+    events.supervisor(this.#run);
+    if (identity.membership !== null) events.placed();
+    if (this.#plan.bootstrap === null) return this.#readBook(identity, null);
+    loadBootstrap(this.#checked(), (error, signed) => {
+      if (error !== null) return this.#fail(error.message);
+      const { incarnation } = identity;
+      const isOwn = signed?.record.foundingMembers.some((each) => each.incarnation === incarnation);
+      if (signed === null || isOwn !== true) return this.#readBook(identity, null);
+      events.signed(this.#run, signed);
+      this.#readBook(identity, signed);
+    });
+  }
+
+  #readBook(identity: Identity, signed: SignedBootstrap | null): void {
+    loadAddressBook(this.#checked(), this.#deps.log, (book) => {
+      this.#build(identity, book, signed);
+    });
+  }
+
+  /** Key and incarnation of this server. */
+  get #run(): ServerRun {
+    const { privateKey, incarnation } = this.#identity as Identity;
+    return { peerId: Buffer.from(privateKey).toString(), incarnation };
+  }
+
+  #build(identity: Identity, book: readonly PeerAddresses[], signed: SignedBootstrap | null): void {
+    const { name, address, host, seeds, swarm, versions } = this.#plan;
+    const { process, network, rng, gossipRng, log } = this.#deps;
+    const transport = new SimTransport(this.#run.peerId, address, {
+      host,
+      process,
+      network,
+      habits: swarm.transport,
+      below: (bound) => rng.below(bound),
+      sending: (channel, frame) => this.#sending(channel, frame),
+      hasMdns: this.#plan.hasMdns === true,
+      tellsRun: swarm.faults.has(livesClass),
+      secondRun: () => this.#deps.events.secondRun(),
+      foreignClient: (protocol, end) => others.accept(protocol, end),
+    });
+    const clock = process;
+    const { incarnation } = identity;
+    const Program = this.#plan.isOld ? OldReplica : Replica;
+    const replica = new Program(
+      {
+        member: { ...swarm, versions },
+        self: { clusterName, incarnation, name, version: 'sim' },
+        seeds,
+        book,
+        ...this.#bootstrapPlan(signed),
+        createsAlone: this.#plan.looksFirst && signed === null,
+        usesMdns: this.#plan.hasMdns === true,
+      },
+      {
+        clock,
+        log,
+        rng: new Rng(rng.uint32() * 0x10_0000 + rng.below(0x10_0000)),
+        transport,
+        folder: this.#dataFolder(),
+        gossip: {
+          signer: simSigner(transport.self),
+          rng: new Rng(gossipRng.uint32()),
+          loopDelayMillis: () => 0,
+        },
+        client: (stream) => front.accept(stream),
+        foundNone: () => {
+          if (!this.#plan.looksFirst || !this.#deps.events.wouldCreate()) return;
+          replica.stopJoining();
+          this.#found(transport.self, ({ place, opened }) => replica.found(place, opened));
+        },
+        removed: () => {
+          this.#deps.events.removed();
+          this.stop();
+        },
+        ranTwice: (reason) => this.#fail(reason),
+        distrusted: (reason) => this.#distrusted(replica, reason),
+        fatal: (reason) => this.#fail(reason),
+      },
+    );
+    const isRoot = ({ proof }: ClientStream): boolean => proof?.hasSecret === true;
+    const front: NativeFront = new NativeFront(
+      {},
+      { clock, log, isRoot, gate: () => others.gate() },
+    );
+    front.serve(replica);
+    const others: SimFronts = new SimFronts(swarm.faults, replica, this.#deps);
+    this.#fronts = [front, others];
+    this.replica = replica;
+    const go = (member: Parameters<Replica['start']>[0]): void => {
+      this.isStarting = false;
+      replica.start(member).catch((error: unknown) => this.#fail(String(error)));
+    };
+    const { membership } = identity;
+    if (membership !== null) {
+      this.#open(membership, (error, opened) => {
+        if (opened === null) this.#fail(`${error?.code}: ${error?.message}`);
+        else go({ place: membership, opened });
+      });
+    } else if (seeds.length > 0 || signed !== null || this.#plan.looksFirst) go(null);
+    else this.#found(transport.self, go);
+  }
+
+  /** Opens the log like a start does. */
+  #open(place: Membership, done: OpenedDone): void {
+    openWal(this.#walOptions(place), this.#walDeps(), (error, opened) => {
+      if (opened === null) done(error, null);
+      else this.#addState(place, opened, done);
+    });
+  }
+
+  #addState(place: Membership, opened: OpenedWal, done: OpenedDone): void {
+    const of = { clusterId: place.clusterId, newestVersion: this.#plan.versions.newest };
+    withState(this.#deps, of, this.#watched(place, opened), (error, whole) => {
+      (this.shadow as Shadow).store = whole?.state.store ?? null;
+      done(error, whole === null ? null : this.#readOver(whole));
+    });
+  }
+
+  #found(peerId: string, go: (member: { place: Membership; opened: OpenedLog }) => void): void {
+    const { name } = this.#plan;
+    const { incarnation } = this.#identity as Identity;
+    const { clusterId, base, signed } = bootstrappedAlone({ peerId, incarnation, name });
+    const place = { clusterName, clusterId, memberId: 1, joinIndex: 0 };
+    this.#deps.events.signed(this.#run, signed);
+    const data = this.#dataFolder();
+    data.keepIdentity((fault) => {
+      if (fault !== null) return this.#fail(fault.message);
+      data.createLog(place, base, (error, opened) => {
+        if (opened === null) return this.#fail(`${error?.code}: ${error?.message}`);
+        data.saveMembership(place, (failed) => {
+          if (failed !== null) return this.#fail(failed.message);
+          this.#deps.events.bootstrapped();
+          go({ place, opened });
+        });
+      });
+    });
+  }
+
+  #keepIdentity(done: Done): void {
+    if (this.#isKept) return done(null);
+    this.#keeping.push(done);
+    if (this.#keeping.length > 1) return;
+    this.#saveIdentity(this.#identity as Identity, (failed) => {
+      for (const each of this.#keeping.splice(0)) each(failed);
+    });
+  }
+
+  #dataFolder(): DataFolder {
+    return {
+      keepIdentity: (done) => this.#keepIdentity(done),
+      createLog: (place, base, done) => this.#createLog(place, base, done),
+      openIncoming: (offer, done) => {
+        const owner = this.#identity?.membership as Membership;
+        const { segmentBytesMax } = this.#plan.swarm;
+        const place = { folder: this.#checked(), newHash, owner, segmentBytesMax };
+        openIncoming({ ...place, logDirectory: logFolder }, offer, done);
+      },
+      installIncoming: (place, done) => {
+        this.#deps.events.installs(this.shadow as Shadow);
+        installSnapshot(this.#checked(), this.#walOptions(place), this.#walDeps(), (error) => {
+          this.#open(place, (fault, opened) => done(error ?? fault, opened));
+        });
+      },
+      saveMembership: (place, done) => this.#saveMembership(place, done),
+      saveAddresses: (book) => {
+        saveAddressBook(this.#checked(), book, (error) => {
+          if (error !== null) this.#deps.log.warn({ error: error.message }, 'book not saved');
+        });
+      },
+    };
+  }
+
+  #createLog(
+    place: Membership,
+    base: LogBase,
+    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+  ): void {
+    const { disk } = this.#deps;
+    const removeAll = (): void => {
+      disk.media.delete(storePath);
+      for (const each of [snapshotFolder, incomingPath, logFolder]) {
+        for (const name of disk.media.list(each)) disk.media.delete(`${each}/${name}`);
+      }
+    };
+    disk.change(removeAll, 0, () => {
+      createWal(this.#walOptions(place), base, this.#walDeps(), (error, opened) => {
+        if (opened === null) done(error, null);
+        else this.#addState(place, opened, done);
+      });
+    });
+  }
+
+  #readOver(opened: OpenedLog): OpenedLog {
+    const { process: clock, disk, log, events } = this.#deps;
+    const { scrubBytesPerSecond } = this.#plan.swarm;
+    const damaged = (finding: ScrubFinding): void => events.damaged(finding);
+    const scrub = scrubOf({ disk, clock, log }, opened, scrubBytesPerSecond, damaged);
+    return { ...opened, scrub };
+  }
+
+  #saveMembership(place: Membership, done: Done): void {
+    this.#saveIdentity({ ...(this.#identity as Identity), membership: place }, (failed) => {
+      if (failed === null) this.#deps.events.placed();
+      done(failed);
+    });
+  }
+
+  #saveIdentity(identity: Identity, done: Done): void {
+    saveIdentity(this.#checked(), identity, (failed) => {
+      if (failed === null) {
+        this.#identity = identity;
+        this.#isKept = true;
+      }
+      done(failed);
+    });
+  }
+
+  #bootstrapPlan(signed: SignedBootstrap | null): { readonly bootstrap?: BootstrapPlan } {
+    const { bootstrap } = this.#plan;
+    if (bootstrap === null) return {};
+    const { expect, randomHex } = bootstrap;
+    const { peerId } = this.#run;
+    const store = this.#bootstrapStore();
+    const signer = simSigner(peerId);
+    return { bootstrap: { expect, signed, signer, hash: sha256, store, randomHex } };
+  }
+
+  #bootstrapStore(): BootstrapStore {
+    const { events } = this.#deps;
+    return {
+      keepIdentity: (done) => this.#keepIdentity(done),
+      saveBootstrap: (bootstrap, done) => {
+        this.#keepIdentity((error) => {
+          if (error !== null) return done(error);
+          saveBootstrap(this.#checked(), bootstrap, (failed) => {
+            if (failed === null) events.signed(this.#run, bootstrap);
+            done(failed);
+          });
+        });
+      },
+      saveIncarnation: (incarnation, done) => {
+        this.#saveIdentity({ ...(this.#identity as Identity), incarnation }, (failed) => {
+          if (failed === null) events.supervisor(this.#run);
+          done(failed);
+        });
+      },
+    };
+  }
+
+  /** Wraps the log for the replica, so that the checkers see when a batch is on disk. */
+  #watched(place: Membership, opened: OpenedWal): OpenedWal {
+    const { events } = this.#deps;
+    const shadow = events.opened(place, opened);
+    this.shadow = shadow;
+    this.store = opened.store;
+    const store = watchedLog(opened.store, {
+      persisted: () => events.persisted(shadow),
+      compacts: (index) => events.compacts(index),
+      spaceChanged: (hasSpace) => events.spaceChanged(hasSpace),
+    });
+    return { store, recovered: opened.recovered };
+  }
+
+  #sending(channel: Channel, frame: Uint8Array): void {
+    if ((channel === 'consensus' || channel === 'entries') && this.shadow !== null) {
+      this.#deps.events.sending(this.shadow, frame);
+    } else if (channel === 'control' && this.#plan.bootstrap !== null) {
+      if (isOfBootstrap(frame)) this.#deps.events.saying(this.#run, decodeControl(frame));
+    }
+  }
+
+  #checked(): { disk: SimDisk; directory: string; checksum: Checksum } {
+    return { disk: this.#deps.disk, directory: folder, checksum };
+  }
+
+  #walOptions({ clusterId: id, memberId }: Membership): WalOptions {
+    const { segmentBytesMax, walTailBytesMax } = this.#plan.swarm;
+    return {
+      directory: logFolder,
+      clusterId: id,
+      memberId,
+      segmentBytesMax,
+      tailBytesMax: walTailBytesMax,
+    };
+  }
+
+  #walDeps(): WalDeps {
+    const { disk, process, log } = this.#deps;
+    const onFatal = (error: DiskError): void => this.#fail(`${error.code}: ${error.message}`);
+    return { disk, checksum, clock: process, log, onFatal };
+  }
+
+  #fail(reason: string): void {
+    this.#deps.events.ended('failed', reason);
+  }
+}

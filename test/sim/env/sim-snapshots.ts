@@ -1,0 +1,82 @@
+/**
+ * The snapshots of a simulated server: the same as src/server/folder/snapshots.ts, on the simulated
+ * disk.
+ */
+
+import { createHash } from 'node:crypto';
+import { crc32 } from 'node:zlib';
+import type { Clock } from '../../../src/base/clock.js';
+import type { Log } from '../../../src/base/log.js';
+import { openState } from '../../../src/replica/checkpoints/open-state.js';
+import type { OpenedLog } from '../../../src/replica/data-folder.js';
+import { storeScrub } from '../../../src/server/folder/store-scrub.js';
+import type { DiskError } from '../../../src/storage/disk/disk.js';
+import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.js';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
+import { Scrubber } from '../../../src/storage/offline/scrubber.js';
+import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
+import type { RunningHash } from '../../../src/storage/snapshots/snapshot-format.js';
+import type { SimDisk } from './sim-disk.js';
+import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.js';
+
+/** The folder of the snapshots. */
+export const snapshotFolder = '/data/snapshots';
+
+/** The folder of a snapshot received from another server. */
+export const incomingPath = '/data/incoming';
+
+/** Starts a SHA-256. */
+export const newHash = (): RunningHash => createHash('sha256');
+
+const checksum = (bytes: Uint8Array, seed: number): number => crc32(bytes, seed);
+
+/** Where snapshots are written. */
+export interface SnapshotPlace {
+  readonly disk: SimDisk;
+  readonly log: Log;
+}
+
+/** Adds its state to a log. */
+export function withState(
+  place: SnapshotPlace & { readonly events: StoreWatcher },
+  of: { readonly clusterId: string; readonly newestVersion: number },
+  opened: OpenedWal,
+  done: (error: DiskError | null, opened: OpenedLog | null) => void,
+): void {
+  const { recovered } = opened;
+  const snapshots = filesOf(place);
+  const directory = simStoreDirectory(place.disk, place.events);
+  openState({ ...of, recovered, snapshots, directory, log: place.log }, (error, state) => {
+    done(error, state === null ? null : { ...opened, snapshots, state });
+  });
+}
+
+/** Creates the scrubber, as in data-folder.ts. A day is a few seconds here.
+ * @param damaged called before the server is notified of damage. */
+export function scrubOf(
+  deps: { readonly disk: SimDisk; readonly clock: Clock; readonly log: Log },
+  { state }: OpenedLog,
+  bytesPerSecond: number,
+  damaged: (finding: ScrubFinding) => void,
+): Scrub {
+  const pace = { bytesPerSecond, restMillis: 500, roundMillis: 3000 };
+  const store = storeScrub(state.store.engine as SimStore, state.store, deps.log);
+  const scrubber = new Scrubber('/data', pace, { ...deps, checksum, store });
+  return {
+    get status() {
+      return scrubber.status;
+    },
+    start: (listener) => {
+      const found = (finding: ScrubFinding): void => {
+        damaged(finding);
+        listener.found(finding);
+      };
+      scrubber.start({ found, roundEnded: () => listener.roundEnded() });
+    },
+    stop: () => scrubber.stop(),
+  };
+}
+
+function filesOf({ disk, log }: SnapshotPlace): SnapshotFiles {
+  return new SnapshotFiles('/data', { disk, checksum, newHash, log });
+}

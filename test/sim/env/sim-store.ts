@@ -1,0 +1,254 @@
+/**
+ * The store of a simulated server. Its name is a file of the simulated disk, so it is lost with
+ * that disk. A write takes time, needs free space and may fail. If the process ends meanwhile, the
+ * batch is written or not, but never in part.
+ *
+ * Damage behaves as in LMDB with our checks (docs/adr/0115): a wrong or lost row is never returned
+ * or skipped. Whoever meets it gets an error: a read, a batch, or the scrub.
+ */
+
+import { assert } from '../../../src/base/assert.js';
+import type { Rng } from '../../../src/base/rng.js';
+import {
+  type RowChanges,
+  type RowReader,
+  type RowSpan,
+  type Store,
+  StoreDamageError,
+  type StoreError,
+  type StoreView,
+  type TakeRow,
+} from '../../../src/base/store.js';
+import type { Index } from '../../../src/raft/types.js';
+import { checkpointHeader } from '../../../src/replica/checkpoints/checkpoint.js';
+import type { StoreDirectory } from '../../../src/replica/checkpoints/open-state.js';
+import type { VerifyOptions } from '../../../src/storage/store/verifier.js';
+import type { Mark } from '../marks.js';
+import { Content, type Media } from './disk-contents.js';
+import { MemoryStore } from './memory-store.js';
+import type { SimDisk } from './sim-disk.js';
+
+/** The name of the store on the simulated disk. */
+export const storePath = '/data/store';
+
+/** Most rows on one page. */
+const pageRowsMax = 8;
+
+/** Longest time of a scrub, milliseconds. Reads often come first. */
+const scrubMillisMax = 15_000;
+
+const allRows: RowSpan = { from: '', end: null };
+const damagedPage: StoreError = { code: 'DAMAGED', message: 'store: a page is damaged' };
+const damagedHeader: StoreError = { code: 'DAMAGED', message: 'store: its header is damaged' };
+
+/** Receives the events of a store. */
+export interface StoreWatcher {
+  reached(mark: Mark): void;
+  /** The store has a new checkpoint on disk. */
+  checkpointed(index: Index): void;
+  /** Whether a checker reads now, and not the server. Damage is hidden from it. */
+  isChecking(): boolean;
+}
+
+/** The file of a store. Its size is the most that its rows have ever taken. */
+export class StoreFile extends Content {
+  rows = new MemoryStore();
+  /** The keys of a page that cannot be read; null: all can. */
+  damagedKeys: RowSpan | null = null;
+  isHeaderDamaged = false;
+  /** The rows before the last batch. */
+  #previous = new MemoryStore();
+  #rowBytes = 0;
+
+  /** The store on a disk; null: it has none. */
+  static on(media: Media): StoreFile | null {
+    return (media.get(storePath) as StoreFile | undefined) ?? null;
+  }
+
+  /** The last entry of its checkpoint; 0: it has none. */
+  get checkpointIndex(): Index {
+    return checkpointHeader(this.rows)?.base.index ?? 0;
+  }
+
+  /** Makes some neighbouring rows unreadable, and the gap behind them. */
+  damagePage(rng: Rng): void {
+    const keys: string[] = [];
+    this.rows.scan(allRows, 'ascending', (key) => keys.push(key) > 0);
+    const first = rng.below(keys.length + 1);
+    const end = keys[first + rng.between(1, pageRowsMax)] ?? null;
+    this.damagedKeys = { from: keys[first - 1] ?? '', end };
+  }
+
+  /** Undoes the last batch. LMDB does so if a bit makes its older header look like the newer. */
+  rollBack(): void {
+    this.rows = this.#previous;
+  }
+
+  /** Writes a batch. @returns by how many bytes the file has grown */
+  commit(changes: RowChanges): number {
+    this.#previous = this.rows.clone();
+    for (const [key, value] of changes) {
+      this.#rowBytes += bytesOf(key, value) - bytesOf(key, this.rows.get(key));
+    }
+    this.rows.write(changes, () => {});
+    const growth = Math.max(0, this.#rowBytes - this.size);
+    this.size += growth;
+    return growth;
+  }
+}
+
+/** The directory of the store on a simulated disk. */
+export function simStoreDirectory(disk: SimDisk, watcher: StoreWatcher): StoreDirectory {
+  const create = (): void => {
+    if (StoreFile.on(disk.media) === null) disk.media.set(storePath, new StoreFile());
+  };
+  return {
+    open: (done) => {
+      disk.change(create, 0, () => {
+        const file = StoreFile.on(disk.media) as StoreFile;
+        disk.syncDirectory('/data', () => {
+          if (file.isHeaderDamaged) done(damagedHeader, null);
+          else done(null, new SimStore(disk, file, watcher));
+        });
+      });
+    },
+    remove: (done) => disk.remove(storePath, () => done(null)),
+  };
+}
+
+/** An open store. */
+export class SimStore implements Store {
+  readonly #disk: SimDisk;
+  readonly #file: StoreFile;
+  readonly #watcher: StoreWatcher;
+  #isWriting = false;
+  /** Set by `close`. */
+  #closed: (() => void) | null = null;
+
+  constructor(disk: SimDisk, file: StoreFile, watcher: StoreWatcher) {
+    this.#disk = disk;
+    this.#file = file;
+    this.#watcher = watcher;
+  }
+
+  get(key: string): Uint8Array | null {
+    return this.#get(this.#file.rows, key);
+  }
+
+  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
+    this.#scan(this.#file.rows, span, direction, take);
+  }
+
+  view(): StoreView {
+    const view = this.#file.rows.view();
+    return {
+      get: (key) => this.#get(view, key),
+      scan: (span, direction, take) => this.#scan(view, span, direction, take),
+      release: view.release,
+    };
+  }
+
+  write(changes: RowChanges, done: (error: StoreError | null) => void): void {
+    assert(!this.#isWriting && this.#closed === null, 'an open store writes one batch');
+    this.#isWriting = true;
+    let error: StoreError | null = null;
+    const apply = (): void => {
+      error = this.#commit(changes);
+    };
+    const finish = (): void => {
+      this.#isWriting = false;
+      if (this.#closed !== null) this.#disk.readLater(this.#closed);
+      done(error);
+    };
+    // Readers see the batch for a while before its writer knows.
+    this.#disk.change(apply, 0, () => this.#disk.change(() => {}, 0, finish, true), true);
+  }
+
+  /** As `LmdbStore.scrub`. */
+  scrub({ signal }: VerifyOptions = {}): Promise<StoreError | null> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        if (signal?.aborted === true || this.#file.damagedKeys === null) return resolve(null);
+        this.#watcher.reached('store damage found by scrubbing');
+        resolve(damagedPage);
+      };
+      this.#disk.readLater(end, this.#disk.below(scrubMillisMax));
+    });
+  }
+
+  close(done: () => void): void {
+    this.#closed = done;
+    if (!this.#isWriting) this.#disk.readLater(done);
+  }
+
+  #commit(changes: RowChanges): StoreError | null {
+    const [disk, file, watcher] = [this.#disk, this.#file, this.#watcher];
+    let [last, bytes, isDamaged] = ['', 0, false];
+    for (const [key, value] of changes) {
+      assert(key > last, 'a batch has its keys in order, each once');
+      last = key;
+      bytes += key.length + (value?.length ?? 0);
+      isDamaged ||= contains(file.damagedKeys, key);
+    }
+    if (isDamaged) {
+      watcher.reached('store damage found by a batch');
+      return damagedPage;
+    }
+    // It writes copies of pages, so even a batch that adds nothing needs free space.
+    if (bytes > disk.habits.spaceBytes) {
+      watcher.reached('batch of the store met a full disk');
+      return { code: 'ENOSPC', message: 'store: ENOSPC' };
+    }
+    if (disk.takeFault('write')) {
+      watcher.reached('batch of the store failed');
+      return { code: 'EIO', message: 'store: EIO' };
+    }
+    disk.habits.spaceBytes -= file.commit(changes);
+    watcher.checkpointed(file.checkpointIndex);
+    return null;
+  }
+
+  #get(rows: RowReader, key: string): Uint8Array | null {
+    if (contains(this.#damagedKeys, key)) this.#fail();
+    return rows.get(key);
+  }
+
+  /** Passes the rows up to the damaged page, and fails there if more are wanted. */
+  #scan(rows: RowReader, span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow) {
+    const page = this.#damagedKeys;
+    if (page === null || !overlap(page, span)) return rows.scan(span, direction, take);
+    let isWanted = true;
+    rows.scan(span, direction, (key, value) => {
+      const isReached = direction === 'ascending' ? key >= page.from : isBefore(key, page.end);
+      if (!isReached) isWanted = take(key, value);
+      return isWanted && !isReached;
+    });
+    if (isWanted) this.#fail();
+  }
+
+  get #damagedKeys(): RowSpan | null {
+    const { damagedKeys } = this.#file;
+    return damagedKeys === null || this.#watcher.isChecking() ? null : damagedKeys;
+  }
+
+  #fail(): never {
+    this.#watcher.reached('store damage found by a read');
+    throw new StoreDamageError(damagedPage.message);
+  }
+}
+
+function bytesOf(key: string, value: Uint8Array | null): number {
+  return value === null ? 0 : key.length + value.length;
+}
+
+function isBefore(key: string, end: string | null): boolean {
+  return end === null || key < end;
+}
+
+function contains(span: RowSpan | null, key: string): boolean {
+  return span !== null && key >= span.from && isBefore(key, span.end);
+}
+
+function overlap(a: RowSpan, b: RowSpan): boolean {
+  return isBefore(a.from, b.end) && isBefore(b.from, a.end);
+}

@@ -1,0 +1,195 @@
+/**
+ * Servers without clients and checkers on a calm simulated network, for simulations of how clusters
+ * form. Each has a machine of its own with one disk, and is always started by the same command.
+ */
+
+import { silentLog } from '../../../src/base/log.js';
+import { Rng } from '../../../src/base/rng.js';
+import { machineVersions } from '../../../src/machine/versions.js';
+import type { ClusterStatus } from '../../../src/wire/client/client-messages.js';
+import type { ServerRun } from '../checkers/bootstrap-checker.js';
+import type { Shadow } from '../checkers/tracked-member.js';
+import { demand } from '../checkers/violation.js';
+import { calmSwarm } from '../scenarios/many-servers.js';
+import { Trace } from '../trace.js';
+import { Media } from './disk-contents.js';
+import { Network } from './network.js';
+import { Scheduler } from './scheduler.js';
+import type { ServerEvents } from './server-events.js';
+import { SimDisk } from './sim-disk.js';
+import { SimProcess } from './sim-process.js';
+import { SimServer } from './sim-server.js';
+
+const swarm = calmSwarm(3);
+
+/** The command of a server. */
+export interface ServerCommand {
+  readonly name: string;
+  readonly address: string;
+  /** PEERS. */
+  readonly seeds: readonly string[];
+  readonly hasMdns: boolean;
+  /** Called before the server creates a cluster. @default nothing is checked */
+  readonly creates?: (server: UncheckedServer) => void;
+}
+
+/** One local network. */
+export class LocalNetwork {
+  readonly scheduler = new Scheduler();
+  readonly trace = new Trace(this.scheduler, 400);
+  readonly rng: Rng;
+  readonly network: Network;
+  #hosts = 0;
+  #processes = 0;
+
+  constructor(seed: number) {
+    this.rng = new Rng(seed);
+    const { scheduler, trace, rng } = this;
+    this.network = new Network(swarm.network, { scheduler, rng, gossipRng: rng, trace });
+  }
+
+  /** Adds a machine. Its server is not started. */
+  add(command: ServerCommand): UncheckedServer {
+    return new UncheckedServer(this, this.#hosts++, command);
+  }
+
+  /** Lets something happen at a random time within the next `millisMax`. */
+  soon(millisMax: number, happen: () => void): void {
+    const { scheduler, rng } = this;
+    scheduler.at(scheduler.nowMillis + 1 + rng.below(millisMax), null, happen);
+  }
+
+  pass(millis: number): void {
+    this.scheduler.run(this.scheduler.nowMillis + millis);
+  }
+
+  nextProcess(): number {
+    this.#processes += 1;
+    return this.#processes;
+  }
+}
+
+/** One server on its machine. */
+export class UncheckedServer {
+  readonly command: ServerCommand;
+  readonly #local: LocalNetwork;
+  readonly #host: number;
+  #media = new Media();
+  #process: SimProcess | null = null;
+  #disk: SimDisk | null = null;
+  #server: SimServer | null = null;
+  #starts = 0;
+
+  constructor(local: LocalNetwork, host: number, command: ServerCommand) {
+    this.#local = local;
+    this.#host = host;
+    this.command = command;
+  }
+
+  get address(): string {
+    return this.command.address;
+  }
+
+  get isUp(): boolean {
+    return this.#process !== null;
+  }
+
+  get status(): ClusterStatus | null {
+    return this.isUp ? (this.#server?.replica?.status() ?? null) : null;
+  }
+
+  start(): void {
+    if (this.isUp) return;
+    const { scheduler, network, rng, trace } = this.#local;
+    const { name, address, seeds, hasMdns } = this.command;
+    this.#starts += 1;
+    // As in data-folder.ts: each start without a saved identity creates a new one.
+    const incarnation = `${this.#host}`.padStart(4, '0') + `${this.#starts}`.padStart(12, '0');
+    const identity: ServerRun = { peerId: `${address} ${this.#starts}`, incarnation };
+    const process = new SimProcess(address, this.#local.nextProcess(), scheduler);
+    const disk = new SimDisk(this.#media, { ...swarm.disk }, process, rng);
+    trace.event(`${address} (${name}) starts`);
+    const server = new SimServer(
+      {
+        ...{ name, address, seeds, hasMdns, identity, swarm },
+        host: this.#host,
+        looksFirst: seeds.length === 0,
+        bootstrap: null,
+        versions: machineVersions,
+        isOld: false,
+      },
+      {
+        process,
+        disk,
+        network,
+        rng,
+        gossipRng: rng,
+        log: silentLog,
+        events: this.#events(process),
+      },
+    );
+    this.#process = process;
+    this.#disk = disk;
+    this.#server = server;
+    scheduler.at(scheduler.nowMillis, process, () => server.start());
+  }
+
+  kill(): void {
+    const process = this.#process;
+    if (process === null) return;
+    this.#local.trace.event(`${this.address} is killed`);
+    this.#process = null;
+    process.end();
+    this.#disk?.processEnded();
+    this.#local.network.processEnded(process, false);
+    this.#local.network.deafen(this.address, false);
+  }
+
+  loseDisk(): void {
+    this.kill();
+    this.#local.trace.event(`${this.address} loses its disk`);
+    this.#media = new Media();
+  }
+
+  #events(process: SimProcess): ServerEvents {
+    const nothing = (): void => {};
+    return {
+      opened: () => ({}) as Shadow,
+      persisted: nothing,
+      compacts: nothing,
+      checkpointed: nothing,
+      reached: nothing,
+      isChecking: () => false,
+      installs: nothing,
+      spaceChanged: nothing,
+      sending: nothing,
+      damaged: nothing,
+      saying: nothing,
+      supervisor: nothing,
+      bootstrapped: nothing,
+      wouldCreate: () => {
+        this.#local.trace.event(`${this.address} creates a cluster`);
+        this.command.creates?.(this);
+        return true;
+      },
+      signed: nothing,
+      placed: nothing,
+      secondRun: nothing,
+      removed: () => demand(false, () => `${this.address} was removed`),
+      ended: (_how, reason) => {
+        if (this.#process === process) demand(false, () => `${this.address} ended: ${reason}`);
+      },
+    };
+  }
+}
+
+/** Runs a simulation on a new network. @throws Error with the violation and the last events. */
+export function onLocalNetwork<T>(seed: number, run: (local: LocalNetwork) => T): T {
+  const local = new LocalNetwork(seed);
+  try {
+    return run(local);
+  } catch (error) {
+    const events = local.trace.lines.filter((line) => /192\.168/.test(line)).slice(-30);
+    throw new Error(`seed ${seed}: ${(error as Error).message}\n${events.join('\n')}`);
+  }
+}

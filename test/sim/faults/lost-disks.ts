@@ -1,0 +1,102 @@
+/**
+ * Members that lose their disk and are restarted with the first command of the README, without any
+ * addresses. Each must find its cluster within about a second, or it would create a second, empty
+ * one. The simulator prevents that: the operator then restarts it with PEERS, as documented. But it
+ * is a violation if a member that has the server in its list could reach it all the time.
+ *
+ * It has its own random stream. A world without this kind is unaffected.
+ */
+
+import type { Rng } from '../../../src/base/rng.js';
+import { probeTopology } from '../../../src/membership/gossip/probe-topology.js';
+import type { SimHost } from '../env/sim-host.js';
+import type { FaultClass } from '../swarm.js';
+import type { World } from '../world.js';
+import type { Nemesis } from './nemesis.js';
+
+/** Longest pause between two lost disks, milliseconds. */
+const pauseMillisMax = 20_000;
+
+/** Longest time until the machine runs again, milliseconds. */
+const repairMillisMax = 5000;
+
+/** Time after which a member must have dialled a new server, milliseconds. It dials twice a second,
+ * and each dial may find the link of the previous run. */
+const noticeMillis = 1500;
+
+/** With these faults a second is sometimes too short. */
+const slowness: readonly FaultClass[] = ['latency', 'distance', 'clog', 'drift', 'queues'];
+
+/** Lets members lose their disks. */
+export class LostDisks {
+  readonly #world: World;
+  readonly #nemesis: Nemesis;
+  readonly #rng: Rng;
+  #isOver = false;
+
+  constructor(world: World, nemesis: Nemesis) {
+    this.#world = world;
+    this.#nemesis = nemesis;
+    this.#rng = world.chances.disks;
+  }
+
+  start(): void {
+    if (this.#world.swarm.faults.has('lostdisk')) this.#later();
+  }
+
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  #later(): void {
+    const { scheduler } = this.#world;
+    scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
+      if (this.#isOver) return;
+      this.#lose();
+      this.#later();
+    });
+  }
+
+  #lose(): void {
+    const { hosts, scheduler, trace } = this.#world;
+    const members = hosts.filter(({ isUp, isHeld, shadow }) => isUp && !isHeld && shadow !== null);
+    const host = members[this.#rng.below(Math.max(1, members.length))];
+    const millis = this.#rng.below(repairMillisMax);
+    const id = host?.shadow?.id;
+    if (host === undefined || id === undefined || !this.#nemesis.mayLose(id)) return;
+    this.#nemesis.lost.add(id);
+    host.wipe();
+    host.forgetPeers();
+    host.isHeld = true;
+    scheduler.at(scheduler.nowMillis + millis, null, () => {
+      host.isHeld = false;
+      trace.event(`${host.name} is started as if it were the first`);
+      host.start();
+    });
+  }
+}
+
+/** A member that has the lost server in its list and could reach it during its whole search; null:
+ * none. */
+export function witnessOf(world: World, lost: SimHost): string | null {
+  const { hosts, network, swarm, scheduler } = world;
+  const since = (lost.process?.bornMillis ?? scheduler.nowMillis) - noticeMillis;
+  if (slowness.some((kind) => swarm.faults.has(kind)) || network.brokenMillis >= since) return null;
+  const isAwake = ({ process }: SimHost): boolean =>
+    process !== null && process.pausedUntilMillis <= since;
+  const witness = hosts.find((host) => {
+    const { process, server, shadow, number } = host;
+    if (host === lost || process === null || shadow === null || process.bornMillis > since) {
+      return false;
+    }
+    const isReached =
+      network.isFreeSince(number, lost.number, since) &&
+      network.isFreeSince(lost.number, number, since);
+    const { links } = probeTopology(shadow.configuration, host.run.peerId);
+    const misses = server?.replica?.status().members.some(({ name, peerId, addresses }) => {
+      return name === lost.name && links.has(peerId) && addresses.includes(lost.address);
+    });
+    return isReached && misses === true && isAwake(host);
+  });
+  return isAwake(lost) ? (witness?.name ?? null) : null;
+}

@@ -1,0 +1,73 @@
+/**
+ * Flips bits in memory: sometimes the state of one member is changed where no client reads it, so
+ * that only a comparison of whole states can detect it. The members must detect it themselves. It
+ * counts as the loss of a disk, because the member may have to leave.
+ *
+ * It has its own random stream. A world without this kind is unaffected.
+ */
+
+import type { Rng } from '../../../src/base/rng.js';
+import type { Machine } from '../../../src/machine/machine.js';
+import { temporarySuffix } from '../../../src/storage/segments/segment-files.js';
+import { snapshotName } from '../../../src/storage/snapshots/snapshot-files.js';
+import { snapshotFolder } from '../env/sim-snapshots.js';
+import { statesClass } from '../swarm.js';
+import type { World } from '../world.js';
+import type { Nemesis } from './nemesis.js';
+
+/** Longest pause between two flips, milliseconds. */
+const pauseMillisMax = 20_000;
+
+/** Changes the states of members in memory. */
+export class StateFlips {
+  readonly #world: World;
+  readonly #nemesis: Nemesis;
+  readonly #rng: Rng;
+  #isOver = false;
+
+  constructor(world: World, nemesis: Nemesis) {
+    this.#world = world;
+    this.#nemesis = nemesis;
+    this.#rng = world.chances.states;
+  }
+
+  start(): void {
+    if (this.#world.swarm.faults.has(statesClass)) this.#later();
+  }
+
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  #later(): void {
+    const { scheduler } = this.#world;
+    scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
+      if (this.#isOver) return;
+      this.#flip();
+      this.#later();
+    });
+  }
+
+  #flip(): void {
+    const { hosts, checkers, trace } = this.#world;
+    const host = hosts[this.#rng.below(hosts.length)];
+    const shadow = host?.isUp === true ? host.shadow : null;
+    const machine = (shadow?.machine ?? null) as Machine | null;
+    if (host === undefined || shadow === null || machine === null) return;
+    if (!this.#nemesis.mayLose(shadow.id)) return;
+    const [row] = machine.history();
+    if (row === undefined) return;
+    this.#nemesis.lost.add(shadow.id);
+    host.diskFaults.add('flips');
+    checkers.machines.harm(machine);
+    // An unfinished snapshot may contain the change or not.
+    const { frozenAt, doubtfulSnapshots } = shadow;
+    const names = host.media.list(snapshotFolder);
+    if (!names.includes(snapshotName(frozenAt))) doubtfulSnapshots.add(frozenAt);
+    for (const name of names) {
+      if (name.endsWith(temporarySuffix)) doubtfulSnapshots.add(Number.parseInt(name, 10));
+    }
+    trace.event(`${host.name}: its state is changed at ${machine.appliedIndex}`);
+    (row as { reason: string }).reason += String(this.#rng.below(1000));
+  }
+}

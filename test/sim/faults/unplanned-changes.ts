@@ -1,0 +1,28 @@
+/**
+ * Requests a membership change directly from the core of a member. The core must handle changes
+ * that the planner would never request, or not in this way.
+ */
+
+import type { Rng } from '../../../src/base/rng.js';
+import type { MemberChange } from '../../../src/raft/types.js';
+import type { Shadow } from '../checkers/tracked-member.js';
+import type { World } from '../world.js';
+
+/** Higher than any reference that a member uses itself. */
+const refsFrom = 2 ** 52;
+
+/** A change of existing members. */
+type Change = Exclude<MemberChange, { readonly op: 'addLearner' }>;
+
+/** Requests the changes and does not wait for the outcome. @returns the request, for the trace. */
+export function changePastPlanner(
+  { checkers }: World,
+  { id, name, configurationIndex: expected }: Shadow,
+  changes: readonly Change[],
+  rng: Rng,
+): string {
+  const ref = refsFrom + rng.below(2 ** 30);
+  const reason = 'the director wants it';
+  checkers.drivers.get(id)?.change({ ref, expected, reason, changes });
+  return `${name} is to ${changes.map((change) => `${change.op} ${change.id}`).join(', ')}`;
+}

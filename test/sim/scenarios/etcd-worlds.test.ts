@@ -1,0 +1,83 @@
+/**
+ * Small worlds in which clients of etcd are busy, and servers fail often. They reach the mistakes
+ * of a front end much sooner than drawn worlds, so they kill its mutants (etcd-mutants.ts).
+ */
+// time limit: 600 s
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { sample } from '../../soak.js';
+import { inMacroTask } from '../env/scheduler.js';
+import { Marks } from '../marks.js';
+import {
+  etcdClass,
+  type FaultClass,
+  overlapClass,
+  restoreClass,
+  usersClass,
+  zooKeeperClass,
+} from '../swarm.js';
+import { World } from '../world.js';
+import { calmSwarm } from './many-servers.js';
+
+const servers = 3;
+const seconds = 30;
+
+const worldsMax = 30;
+
+/** A mutant gets all worlds of the soak: which of them finds it changes with the code. */
+const worlds = sample(process.env['MUTANT'] === undefined ? 4 : worldsMax, worldsMax);
+
+/** The faults of the worlds, in turn. */
+const mixes: readonly (readonly FaultClass[])[] = [
+  ['crash', 'restart', 'leadercut', 'break'],
+  ['power', 'partition', 'oneway', 'transfer', usersClass, zooKeeperClass, restoreClass],
+];
+
+function play(seed: number): World {
+  const calm = calmSwarm(servers);
+  const world = new World(
+    { seed, seconds, servers, without: new Set(), traceLines: 0 },
+    {
+      ...calm,
+      faults: new Set([etcdClass, overlapClass, ...(mixes[seed % mixes.length] ?? [])]),
+      faultEveryMillis: 1500,
+      // Servers start from snapshots, and those that were away get one.
+      snapshotEntries: 200,
+      laggardBytesMax: 0,
+      // Slow answers leave many writes under way when a fault strikes.
+      network: { ...calm.network, latencyMillisSpread: 40 },
+      disk: { ...calm.disk, syncMillisSpread: 40 },
+      workload: { ...calm.workload, pauseMillis: 80, keys: 3, timeoutMillis: 10_000 },
+    },
+  );
+  world.run(seconds);
+  return world;
+}
+
+test('clients of etcd get what they are promised, while servers fail', async () => {
+  const marks = new Marks();
+  const wanted = [
+    'etcd watch resumed',
+    'etcd watch overtaken by a compaction',
+    'etcd lock passed on',
+    'puts shared an entry',
+    'etcd watch lost its permission',
+    'native reader lost its permission',
+    'zookeeper guest denied',
+    'zookeeper guest disconnected',
+    'session command repeated',
+    'lease expired',
+  ] as const;
+  const isMissing = (): boolean => wanted.some((mark) => marks.count(mark) === 0);
+  // Which world has a rare event changes with the code.
+  for (let seed = 1; seed <= worlds || (isMissing() && seed <= worldsMax); seed++) {
+    const world = await inMacroTask(() => play(seed)).catch((error: Error) => {
+      throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
+    });
+    marks.add(world.marks.entries());
+  }
+  for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
+});
+
+test.run();

@@ -1,0 +1,199 @@
+/**
+ * Leases over outages, in worlds without other faults. The time in which the cluster cannot commit
+ * does not count, an owner gets time to come back, and a lease that nobody renews still ends,
+ * however often the leader changes.
+ */
+// time limit: 300 s
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { utf8Bytes } from '../../../src/base/utf8.js';
+import type { Command } from '../../../src/machine/commands/commands.js';
+import { sample } from '../../soak.js';
+import { HeaderChecker } from '../checkers/etcd-checker.js';
+import { watch } from '../checkers/hooks.js';
+import { inMacroTask } from '../env/scheduler.js';
+import type { SimHost } from '../env/sim-host.js';
+import { etcdClass } from '../swarm.js';
+import { EtcdClient } from '../workloads/etcd-client.js';
+import { rpcs } from '../workloads/etcd-translation.js';
+import { Writer } from '../workloads/writer.js';
+import { World } from '../world.js';
+import { calmSwarm } from './many-servers.js';
+
+const outageMillis = 15_000;
+
+/** A cluster whose members all vote. */
+class Stage extends Writer {
+  readonly world: World;
+
+  constructor(world: World) {
+    super(world);
+    this.world = world;
+    world.populate();
+    for (const client of world.clients) client.rest();
+    world.etcd.stop();
+    const { hosts } = world;
+    const votes = ({ shadow }: SimHost) => shadow?.configuration.voters.length === hosts.length;
+    this.until(() => hosts.every(votes), 'not all members vote');
+  }
+
+  /** Waits until a server leads and has committed all its entries. */
+  leader(): SimHost {
+    const leads = ({ isUp, shadow }: SimHost): boolean =>
+      isUp && shadow?.leads === true && shadow.commit === shadow.memory.lastIndex;
+    this.until(() => this.world.hosts.some(leads), 'there is no leader');
+    return this.world.hosts.find(leads) as SimHost;
+  }
+
+  followers(): readonly SimHost[] {
+    const leader = this.leader();
+    return this.world.hosts.filter((host) => host !== leader);
+  }
+
+  /** @returns whether the command was committed. */
+  write(command: Command): boolean {
+    return this.ask(this.leader(), command).ok;
+  }
+
+  grant(lease: number, ttlMillis: number): void {
+    assert.ok(this.write({ op: 'grantLease', tag: null, lease, ttlMillis }));
+  }
+
+  has(lease: number): boolean {
+    return this.world.checkers.model.leases.leases.has(lease);
+  }
+}
+
+async function play(servers: number, script: (stage: Stage) => void): Promise<void> {
+  for (let seed = 1; seed <= sample(1, 5); seed++) {
+    await inMacroTask(() => {
+      const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
+      const world = new World(options, { ...calmSwarm(servers), faults: new Set([etcdClass]) });
+      // Nothing is delayed here. A stall is noticed after an election timeout and a few ticks.
+      world.checkers.outages.tolerance = { leaderlessMillis: 0, stallMillis: 800 };
+      watch(world.checkers);
+      try {
+        script(new Stage(world));
+      } finally {
+        watch(null);
+      }
+    });
+  }
+}
+
+/** Begins an outage. @returns a function that ends it. */
+type Outage = (stage: Stage) => () => void;
+
+function kill(hosts: readonly SimHost[]): () => void {
+  for (const host of hosts) host.kill(true);
+  return () => {
+    for (const host of hosts) host.start();
+  };
+}
+
+function separate({ world: { hosts, network } }: Stage): () => void {
+  for (const from of hosts) {
+    for (const to of hosts) if (from !== to) network.block(from.number, to.number);
+  }
+  return () => network.unblockAll();
+}
+
+const outages: Record<string, Outage> = {
+  'only a follower survives': (stage) => kill([stage.leader(), ...stage.followers().slice(1)]),
+  'only the leader survives': (stage) => kill(stage.followers()),
+  'all servers restart': ({ world }) => kill(world.hosts),
+  'no server reaches another': separate,
+  'all disks hang': ({ world }) => {
+    for (const { habits } of world.hosts) Object.assign(habits, { syncMillisMin: outageMillis });
+    return () => {
+      for (const { habits } of world.hosts) Object.assign(habits, world.swarm.disk);
+    };
+  },
+  'all disks are full': (stage) => {
+    const { hosts, swarm } = stage.world;
+    for (const host of hosts) {
+      host.diskFaults.add('full');
+      host.habits.spaceBytes = 0;
+    }
+    const records = [new Uint8Array(swarm.segmentBytesMax / 16)];
+    const leader = stage.leader();
+    const append: Command = { op: 'append', tag: null, stream: 'much', records };
+    stage.until(() => !stage.ask(leader, append).ok, 'the disks take everything');
+    return () => {
+      for (const { habits } of hosts) habits.spaceBytes = Number.POSITIVE_INFINITY;
+    };
+  },
+};
+
+for (const [name, begin] of Object.entries(outages)) {
+  test(`an outage does not count against leases: ${name}`, async () => {
+    const [ofSlowOwner, ofDeadOwner] = [1, 2];
+    await play(3, (stage) => {
+      stage.grant(ofSlowOwner, 6000);
+      stage.grant(ofDeadOwner, 12_000);
+      stage.pass(4000);
+      const end = begin(stage);
+      stage.pass(outageMillis);
+      end();
+      stage.until(() => stage.write({ op: 'renewLeases', leases: [] }), 'nothing is committed');
+      stage.pass(4000);
+      assert.ok(stage.has(ofSlowOwner), 'an owner with 2 s left has no time to reconnect');
+      stage.pass(2500);
+      assert.ok(stage.has(ofDeadOwner), 'a lease with 8 s left has ended after 6.5 s');
+      stage.pass(2500);
+      assert.not.ok(stage.has(ofDeadOwner), 'a lease with 8 s left lasts for more than 9 s');
+    });
+  });
+}
+
+test('uptime, by which records age and delays pass, goes on during an outage', async () => {
+  await play(3, (stage) => {
+    const { model } = stage.world.checkers;
+    stage.grant(1, 60_000);
+    stage.pass(2000);
+    const before = model.leases.uptimeMillis;
+    const end = separate(stage);
+    stage.pass(outageMillis);
+    end();
+    stage.leader();
+    stage.pass(500);
+    assert.ok(model.leases.uptimeMillis - before > outageMillis);
+  });
+});
+
+test("a lease that etcd's Lock has granted lasts for as long as its client waits", async () => {
+  await play(1, (stage) => {
+    const { world } = stage;
+    const host = world.clients[0]?.host as number;
+    const client = new EtcdClient(world, 'e1', host, new HeaderChecker());
+    const name = utf8Bytes('door');
+    let holders = 0;
+    const plan = { waitsForEver: true, done: () => holders++ };
+    // The server's own leases have 60 s.
+    stage.grant(1, 70_000);
+    client.call(rpcs.lock, { name, lease: 1 }, plan);
+    stage.until(() => holders === 1, 'the lock is not free');
+    client.call(rpcs.lock, { name }, plan);
+    stage.until(() => holders === 2, 'the lock is not passed on', 72_000);
+    stage.until(() => world.checkers.model.leases.leases.size === 0, 'it stays', 61_000);
+  });
+});
+
+for (const servers of [1, 3]) {
+  test(`${servers} servers: a lease ends although each leader is killed after 300 ms`, async () => {
+    const [ttlMillis, leaderMillis] = [2000, 300];
+    await play(servers, (stage) => {
+      stage.grant(1, ttlMillis);
+      // Each leader counts half of its time, and the lease is extended once.
+      for (let ledMillis = 0; stage.has(1); ledMillis += leaderMillis) {
+        assert.ok(ledMillis <= 2 * 2 * ttlMillis, `it is still there after ${ledMillis} ms`);
+        const leader = stage.leader();
+        stage.pass(leaderMillis);
+        kill([leader])();
+      }
+    });
+  });
+}
+
+test.run();

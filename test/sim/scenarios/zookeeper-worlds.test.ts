@@ -1,0 +1,87 @@
+/**
+ * Small worlds in which clients of ZooKeeper are busy. They reach the mistakes of the front end
+ * much sooner than drawn worlds, so they kill its mutants (zookeeper-mutants.ts).
+ */
+// time limit: 600 s
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { sample } from '../../soak.js';
+import { inMacroTask } from '../env/scheduler.js';
+import { blockWays } from '../faults/network-faults.js';
+import { Marks } from '../marks.js';
+import { type FaultClass, overlapClass, zooKeeperClass } from '../swarm.js';
+import { World } from '../world.js';
+import { calmSwarm } from './many-servers.js';
+
+const servers = 3;
+const seconds = 25;
+
+/** The faults of the worlds, in turn. */
+const mixes: readonly (readonly FaultClass[])[] = [
+  ['crash', 'restart', 'leadercut', 'break'],
+  ['power', 'partition', 'oneway', 'pause'],
+];
+
+async function play(
+  seed: number,
+  faults: readonly FaultClass[],
+  direct: (world: World) => void = () => {},
+): Promise<Marks> {
+  const calm = calmSwarm(servers);
+  // Slow answers leave many writes under way when a fault strikes.
+  const latencyMillisSpread = faults.length === 0 ? 5 : 40;
+  const world = new World(
+    { seed, seconds, servers, without: new Set(), traceLines: 0 },
+    {
+      ...calm,
+      faults: new Set([zooKeeperClass, overlapClass, ...faults]),
+      faultEveryMillis: 1500,
+      network: { ...calm.network, latencyMillisSpread },
+      workload: { ...calm.workload, pauseMillis: 60 },
+    },
+  );
+  direct(world);
+  await inMacroTask(() => world.run(seconds)).catch((error: Error) => {
+    throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
+  });
+  return world.marks;
+}
+
+test('clients of ZooKeeper get what they are promised, while servers fail', async () => {
+  const marks = new Marks();
+  for (let seed = 1; seed <= sample(4, 100); seed++) {
+    marks.add((await play(seed, mixes[seed % mixes.length] ?? [])).entries());
+  }
+  const wanted = [
+    'zookeeper session lost',
+    'zookeeper connection lost',
+    'zookeeper event found after a move',
+    'zookeeper write of an old connection',
+    'session command repeated',
+  ] as const;
+  for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
+});
+
+test('without faults, only a silent client loses its connection or its session', async () => {
+  const marks = await play(1, []);
+  assert.ok(marks.count('zookeeper session ended') > 0);
+  assert.is(marks.count('zookeeper session lost'), 0);
+  assert.is(marks.count('zookeeper connection lost'), 0);
+});
+
+test('a server that is cut off stops answering before its sessions expire', async () => {
+  const marks = await play(1, [], ({ scheduler, network, hosts }) => {
+    for (let turn = 0; turn < 6; turn++) {
+      scheduler.at(2000 + turn * 3500, null, () => {
+        const alone = hosts[turn % servers]?.number ?? 0;
+        const others = hosts.map(({ number }) => number).filter((number) => number !== alone);
+        const ways = others.flatMap((other) => [[alone, other] as const, [other, alone] as const]);
+        scheduler.at(scheduler.nowMillis + 3000, null, blockWays(network, ways));
+      });
+    }
+  });
+  assert.ok(marks.count('zookeeper connection lost') > 0);
+});
+
+test.run();

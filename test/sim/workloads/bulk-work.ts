@@ -1,0 +1,115 @@
+/**
+ * Works on many keys at once. A client writes a dozen keys, often on one lease, deletes ranges of
+ * them, and lists them slowly in pages while it compacts. In these worlds the store's structures
+ * are tiny, so this reaches tombstones, the sweeper and held revisions (docs/adr/0111, 0112).
+ */
+
+import type { Rng } from '../../../src/base/rng.js';
+import { Caller } from '../../../src/client/calls/caller.js';
+import { anyRange, rangeOp } from '../../../src/client/calls/key-ops.js';
+import type { ClientCore } from '../../../src/client/core.js';
+import type { RangeRead } from '../../../src/client/types/key-shapes.js';
+import { restOf } from '../../../src/machine/commands/built-commands.js';
+import type { KeyOp, RangeOp, TxnOp } from '../../../src/machine/commands/key-commands.js';
+import { inlineBytesMax } from '../../../src/machine/keys/key-version.js';
+import { transactionOf } from '../../client/transaction-words.js';
+import { text } from '../../machine/fixtures.js';
+import type { KeyWorkParts } from './key-work.js';
+import type { KindOfRead } from './workload.js';
+
+/** They lie among the keys of key-work.ts, so its transactions and reads meet them. */
+const keys = [...'abcdefghijklmnopqrst'].map((letter) => text(`c${letter}`));
+
+const pageKeys = 3;
+const usualLimits = { timeoutMillis: undefined, signal: undefined };
+
+/** Reads single pages of a list. The library's own lists have pages of megabytes. */
+class PageReader extends Caller {
+  async read(op: RangeOp, consistency: KindOfRead['consistency']): Promise<RangeRead> {
+    const question = { type: 'readKeys', op, consistency } as const;
+    const { result, revision } = await this.ask(question, 'keysRead', usualLimits);
+    if (result.kind !== 'range') throw new Error(`a page was answered with ${result.kind}`);
+    return { keys: result.keys, more: result.more, count: result.count, revision };
+  }
+}
+
+/** The operations of a client on many keys. */
+export class BulkWork {
+  readonly #rng: Rng;
+  readonly #parts: KeyWorkParts;
+  readonly #pages: PageReader;
+  /** The next page of its list; null: it reads none, or waits for a page. */
+  #nextPage: RangeOp | null = null;
+  /** The last revision that it has written. */
+  #revision = 1;
+
+  constructor(rng: Rng, parts: KeyWorkParts, core: ClientCore) {
+    this.#rng = rng;
+    this.#parts = parts;
+    this.#pages = new PageReader(core);
+  }
+
+  /** Starts a random operation, or none. */
+  ask(): void {
+    const { client, calls } = this.#parts;
+    const choice = this.#rng.below(10);
+    if (choice < 2) this.#transact(this.#puts());
+    else if (choice === 2) this.#transact([this.#deletion()]);
+    else if (choice === 3) calls.when(client.compact(this.#revision), () => {});
+    else if (choice < 8) this.#readPage();
+  }
+
+  #puts(): readonly KeyOp[] {
+    const rng = this.#rng;
+    const leases = [...this.#parts.leases(), 0];
+    const lease = leases[rng.below(leases.length)] as number;
+    return keys
+      .filter(() => rng.below(2) === 0)
+      .map((key) => {
+        // A long value has a row of its own.
+        const value = text(`${rng.below(100)}`.padEnd(rng.below(8) === 0 ? inlineBytesMax + 1 : 0));
+        return { op: 'put', key, value, lease, prevKv: false };
+      });
+  }
+
+  #deletion(): KeyOp {
+    const first = this.#rng.below(keys.length);
+    const end = keys[first + this.#rng.between(2, keys.length)] ?? text('d');
+    const prevKv = this.#rng.below(2) === 0;
+    return { op: 'deleteRange', key: keys[first] as Uint8Array, end, prevKv };
+  }
+
+  #transact(success: readonly KeyOp[]): void {
+    const { client, calls, validate, commitMax } = this.#parts;
+    const op: TxnOp = { op: 'txn', compares: [], success, failure: [] };
+    const since = { index: commitMax(), isStale: false };
+    calls.when(client.txn(transactionOf(op)), (reported) => {
+      validate.transacted(op, reported, since);
+      this.#revision = reported.revision;
+    });
+  }
+
+  /** Each page must show the revision of the first one, even if that is compacted. */
+  #readPage(): void {
+    const { calls, validate, marks, kind } = this.#parts;
+    const range = { key: text('c'), end: text('d') };
+    const descending = this.#rng.below(2) === 0;
+    const first = rangeOp(range, { ...anyRange, limit: pageKeys, descending });
+    const op = this.#nextPage ?? { ...first, page: 'first' };
+    this.#nextPage = null;
+    const { consistency, since } = kind();
+    const isCompacted = op.revision > 0 && op.revision < validate.store.compacted;
+    calls.when(
+      this.#pages.read(op, consistency),
+      (page) => {
+        validate.ranged(op, page, since);
+        if (isCompacted && !since.isStale) marks.hit('list went on at a compacted revision');
+        const rest = restOf({ ...op, revision: op.revision || page.revision, limit: 0 }, page.keys);
+        if (page.more && rest !== null) this.#nextPage = { ...rest, limit: pageKeys };
+      },
+      (_isSure, { code, hints }) => {
+        if (code === 'COMPACTED') validate.compacted(op.revision, hints.expected);
+      },
+    );
+  }
+}
