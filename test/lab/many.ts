@@ -2,7 +2,8 @@
  * Measures a cluster of many real servers without load: five voters, the rest standbys. Each server
  * counts its own gossip traffic (`status`). All traffic of its host is reported too, including
  * consensus and keepalives. Then servers are killed and restarted one after another, and another
- * server joins and is removed. test/sim/scenarios/many-servers.ts measures the same in virtual time.
+ * server joins and is removed. test/sim/scenarios/many-servers.ts measures the same in virtual
+ * time.
  */
 
 import * as os from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * Streams under random commands, against the model in plain words (sim/models/stream-model.ts): every
- * reply, every state, where every record kept stands, and where a time begins.
+ * Streams under random commands, against the model in plain words (sim/models/stream-model.ts):
+ * every reply, every state, where every record kept stands, and where a time begins.
  */
 
 import * as fc from 'fast-check';

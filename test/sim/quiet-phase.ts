@@ -7,11 +7,11 @@
 import type { Machine } from '../../src/machine/machine.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { checkRecords } from './checkers/record-checker.js';
-import type { Shadow } from './checkers/tracked-member.js';
+import type { TrackedMember } from './checkers/tracked-member.js';
 import { demand } from './checkers/violation.js';
 import type { SimHost } from './env/sim-host.js';
 import { StoreFile } from './env/sim-store.js';
-import type { BootstrapStrikes } from './faults/bootstrap-faults.js';
+import type { BootstrapFaults } from './faults/bootstrap-faults.js';
 import { coreHosts, isEnough } from './faults/core-hosts.js';
 import { newerVersion } from './faults/upgrades.js';
 import { upgradesClass } from './swarm.js';
@@ -53,7 +53,7 @@ export class QuietPhase {
   readonly #world: World;
 
   readonly #lost: ReadonlySet<MemberId>;
-  readonly #bootstrap: BootstrapStrikes;
+  readonly #bootstrap: BootstrapFaults;
   readonly #queue: QueueWork;
   #isOver = false;
   /** The hosts that are connected at first; null: all. */
@@ -65,7 +65,7 @@ export class QuietPhase {
     world: World,
     given: {
       readonly lost: ReadonlySet<MemberId>;
-      readonly bootstrap: BootstrapStrikes;
+      readonly bootstrap: BootstrapFaults;
       readonly queue: QueueWork;
     },
   ) {
@@ -155,7 +155,7 @@ export class QuietPhase {
       host.process?.drift(1);
       awakeMillis = Math.max(awakeMillis, host.process?.pausedUntilMillis ?? 0);
     }
-    this.#world.hands.changed();
+    this.#world.fastestClock.changed();
     runTo(awakeMillis, () => false);
     for (const host of hosts) host.reseed();
     this.#upgradeAll();
@@ -204,18 +204,19 @@ export class QuietPhase {
 
   /** Time to replicate uncommitted entries first. Some worlds send only a few at a time. */
   #backlogMillis(): number {
-    const { commits, shadows } = this.#world.checkers;
+    const { commits, trackedMembers } = this.#world.checkers;
     let lastIndex = commits.commitMax;
-    for (const { memory } of shadows.values()) lastIndex = Math.max(lastIndex, memory.lastIndex);
+    for (const { memory } of trackedMembers.values())
+      lastIndex = Math.max(lastIndex, memory.lastIndex);
     return (lastIndex - commits.commitMax) * entryMillisMax;
   }
 
   /** In every third world, connects only a majority at first. */
   #cutAllButCore(): void {
-    const { hosts, checkers, chances, network, trace } = this.#world;
-    const rng = chances.faults;
+    const { hosts, checkers, random, network, trace } = this.#world;
+    const rng = random.faults;
     if (rng.below(3) > 0) return;
-    const core = coreHosts(hosts, checkers.shadows.values(), { rng, lost: this.#lost });
+    const core = coreHosts(hosts, checkers.trackedMembers.values(), { rng, lost: this.#lost });
     if (core === null || core.size === hosts.length) return;
     this.#core = core;
     trace.event(`quiet: only ${[...core].map(({ name }) => name).join(' ')} at first`);
@@ -235,14 +236,14 @@ export class QuietPhase {
     for (const host of hosts) host.reseedIfLost();
     this.#startAll();
     scheduler.at(scheduler.nowMillis + lookEveryMillis, null, () => this.#look());
-    if (this.#core !== null && !isEnough(this.#core, hosts, checkers.shadows.values())) {
+    if (this.#core !== null && !isEnough(this.#core, hosts, checkers.trackedMembers.values())) {
       trace.event('quiet: a change wants those who are cut off');
       this.#core = null;
       network.unblockAll();
     }
     if (this.#core !== null) return;
-    const leader = [...checkers.shadows.values()]
-      .filter((shadow) => shadow.leads)
+    const leader = [...checkers.trackedMembers.values()]
+      .filter((tracked) => tracked.leads)
       .sort((a, b) => b.term - a.term)[0];
     const present = new Set(hosts.filter(({ isUp }) => isUp).map(({ incarnation }) => incarnation));
     for (const { id, incarnation } of leader?.configuration.members ?? []) {
@@ -281,19 +282,19 @@ export class QuietPhase {
     if (owed !== null) return owed;
     const leases = checkers.model.leases.leases.size;
     if (leases > 0) return `${leases} leases live yet`;
-    for (const { name, isUp, isRemoved, server, media } of hosts) {
+    for (const { name, isUp, isRemoved, server, contents } of hosts) {
       if (isRemoved) continue;
       if (!isUp) return `${name} is down`;
-      const shadow = server?.shadow ?? null;
-      if (shadow === null) return `${name} is in no cluster: ${this.#waitingOf(name)}`;
-      if (StoreFile.on(media)?.damagedKeys) return `${name} lives on with a damaged store`;
-      const at = shadow.machineIndex;
+      const tracked = server?.tracked ?? null;
+      if (tracked === null) return `${name} is in no cluster: ${this.#waitingOf(name)}`;
+      if (StoreFile.on(contents)?.damagedKeys) return `${name} lives on with a damaged store`;
+      const at = tracked.machineIndex;
       if (at !== commitMax) return `${name} has applied ${at} of ${commitMax}`;
-      if (shadow.configuration.votersOutgoing.length > 0) return `${name} is in a joint phase`;
-      if (shadow.machine !== null && checkers.machines.isHarmed(shadow.machine)) {
+      if (tracked.configuration.votersOutgoing.length > 0) return `${name} is in a joint phase`;
+      if (tracked.machine !== null && checkers.machines.isHarmed(tracked.machine)) {
         return `${name} lives on with a state that was changed`;
       }
-      const version = (shadow.machine as Machine | null)?.version ?? newest;
+      const version = (tracked.machine as Machine | null)?.version ?? newest;
       if (version !== newest) return `${name} has version ${version} of the machine`;
     }
     return null;
@@ -306,9 +307,9 @@ export class QuietPhase {
 
   #compare(): void {
     const { hosts, checkers } = this.#world;
-    for (const { isUp, shadow } of hosts) {
-      if (!isUp || shadow === null || shadow.machine === null) continue;
-      const known: Shadow = shadow;
+    for (const { isUp, tracked } of hosts) {
+      if (!isUp || tracked === null || tracked.machine === null) continue;
+      const known: TrackedMember = tracked;
       checkers.machines.compare(known, known.machine as Machine, known.machineIndex);
     }
   }

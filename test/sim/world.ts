@@ -11,26 +11,26 @@ import { type MachineVersions, machineVersions } from '../../src/machine/version
 import { BootstrapChecker } from './checkers/bootstrap-checker.js';
 import { Checkers } from './checkers/checkers.js';
 import { ClientChecker } from './checkers/client-checker.js';
-import { Hands } from './checkers/fastest-clock.js';
+import { FastestClock } from './checkers/fastest-clock.js';
 import { History } from './checkers/history.js';
 import { watch } from './checkers/hooks.js';
 import { Violation } from './checkers/violation.js';
 import { VoteChecker } from './checkers/vote-checker.js';
 import { Network } from './env/network.js';
-import { type Chances, chancesOf, drawsOf } from './env/random-streams.js';
+import { drawsOf, type RandomStreams, randomStreamsOf } from './env/random-streams.js';
 import { Scheduler } from './env/scheduler.js';
 import { type BootstrapHabits, baseOf } from './env/sim-bootstrap.js';
 import { addressOf, SimHost } from './env/sim-host.js';
 import { dayMillis, SimProcess } from './env/sim-process.js';
-import { BootstrapStrikes } from './faults/bootstrap-faults.js';
+import { BootstrapFaults } from './faults/bootstrap-faults.js';
 import { Departures } from './faults/departures.js';
-import { Director } from './faults/directed-faults.js';
+import { DirectedFaults } from './faults/directed-faults.js';
 import { LinkFaults } from './faults/link-faults.js';
 import { LostDisks } from './faults/lost-disks.js';
 import { Nemesis } from './faults/nemesis.js';
 import { UnknownPeers } from './faults/other-clusters.js';
 import { RestoreAct } from './faults/restore-phase.js';
-import { SnapshotStrikes } from './faults/snapshot-faults.js';
+import { SnapshotFaults } from './faults/snapshot-faults.js';
 import { StateFlips } from './faults/state-flips.js';
 import { StoreFaults } from './faults/store-faults.js';
 import { newerVersion, Upgrades, upgradableVersions } from './faults/upgrades.js';
@@ -95,7 +95,7 @@ export class World {
   readonly trace: Trace;
   readonly marks = new Marks();
   /** The clocks of the servers. */
-  readonly hands = new Hands(
+  readonly fastestClock = new FastestClock(
     () => this.scheduler.nowMillis,
     () => this.hosts.map(({ process }) => process?.rate ?? 1),
   );
@@ -106,7 +106,7 @@ export class World {
   onSigned: ((host: SimHost) => void) | null = null;
   readonly validate: ClientChecker;
   readonly history = new History();
-  readonly chances: Chances;
+  readonly random: RandomStreams;
   readonly hosts: SimHost[] = [];
   readonly clients: SimClient[] = [];
   readonly etcd = new EtcdWork(this);
@@ -119,21 +119,21 @@ export class World {
   /** @param swarm the parameters of the world; null: drawn from the seed. */
   constructor(options: RunOptions, swarm: Swarm | null = null) {
     const { seed, servers, without } = options;
-    this.chances = chancesOf(seed);
+    this.random = randomStreamsOf(seed);
     this.swarm = swarm ?? drawSwarm(drawsOf(seed), { servers, without });
     Object.assign(usualSizes, this.swarm.keySizes ?? realKeySizes);
     const { scheduler, marks } = this;
     this.trace = new Trace(scheduler, options.traceLines);
     const { trace } = this;
-    const { net: rng, gossip: gossipRng } = this.chances;
+    const { net: rng, gossip: gossipRng } = this.random;
     this.network = new Network(this.swarm.network, { scheduler, rng, gossipRng, trace });
     this.checkers = new Checkers(baseOf(this.swarm.expect ?? 1), {
       marks,
       trace,
       votes: new VoteChecker(),
       versions: this.versionsOf(newerVersion),
-      current: () => this.#currentHost()?.server?.shadow ?? null,
-      hands: this.hands,
+      current: () => this.#currentHost()?.server?.tracked ?? null,
+      fastestClock: this.fastestClock,
       electionMillis: this.swarm.raft.electionTicksMax * this.swarm.tickMillis,
       nowMillis: () => scheduler.nowMillis,
       believedMillis: (lease) =>
@@ -148,13 +148,13 @@ export class World {
     try {
       this.populate();
       const nemesis = new Nemesis(this);
-      const strikes = new BootstrapStrikes(this, nemesis);
+      const strikes = new BootstrapFaults(this, nemesis);
       const queue = new QueueWork(this);
       const troubles = [
         nemesis,
-        new Director(this, nemesis),
+        new DirectedFaults(this, nemesis),
         strikes,
-        new SnapshotStrikes(this),
+        new SnapshotFaults(this),
         new Upgrades(this),
         new StateFlips(this, nemesis),
         new StoreFaults(this, nemesis),
@@ -192,7 +192,7 @@ export class World {
   addHost(seeds: readonly string[]): SimHost {
     const host = new SimHost(this, this.hosts.length + 1, seeds);
     // Servers added later may have either version.
-    const isNewer = this.hosts.length >= this.swarm.servers && this.chances.upgrades.below(2) === 0;
+    const isNewer = this.hosts.length >= this.swarm.servers && this.random.upgrades.below(2) === 0;
     if (isNewer) host.upgrade();
     host.stepWall(this.#wallAhead());
     this.hosts.push(host);
@@ -201,7 +201,7 @@ export class World {
 
   /** The clock error of a new machine, milliseconds. With `clocks` on, half of them have one. */
   #wallAhead(): number {
-    const rng = this.chances.clocks;
+    const rng = this.random.clocks;
     if (!this.swarm.faults.has(clocksClass) || rng.below(2) === 0) return 0;
     return [2 * dayMillis, -2 * dayMillis, -50 * 365 * dayMillis, 5000][rng.below(4)] as number;
   }
@@ -209,7 +209,7 @@ export class World {
   /** How a server with this EXPECT creates a cluster; null: no joint creation in this world. */
   bootstrapHabits(expect: number | null): BootstrapHabits | null {
     if (this.swarm.expect === null) return null;
-    const rng = this.chances.bootstrap;
+    const rng = this.random.bootstrap;
     const word = (): string => rng.uint32().toString(16).padStart(8, '0');
     return { expect, randomHex: () => word() + word() };
   }
@@ -229,7 +229,7 @@ export class World {
     if (at < 0) return;
     this.trace.event(`${client.name} dies`, `with ${client.open} open calls`);
     client.die();
-    const heir = this.#newClient(client.host, this.chances.directed);
+    const heir = this.#newClient(client.host, this.random.directed);
     this.#departed.push(client);
     this.clients[at] = heir;
     heir.start();
@@ -262,7 +262,7 @@ export class World {
     const warn = (fields: object, event: string): void => {
       say(fields, event);
       // The simulation never changes bytes in transit. Only a damaged store excuses a failure.
-      const isExcused = this.#currentHost()?.shadow?.store?.isDamaged === true;
+      const isExcused = this.#currentHost()?.tracked?.store?.isDamaged === true;
       const isWrong =
         event === 'unreadable message dropped' ||
         (event === 'a request could not be answered' && !isExcused);
@@ -280,7 +280,7 @@ export class World {
     if (expect === null) this.#bootstrapAlone(servers);
     else this.#bootstrapTogether(servers, expect);
     for (let i = 0; i < clients; i++) {
-      const client = this.#newClient(clientHostFirst + i, this.chances.workload);
+      const client = this.#newClient(clientHostFirst + i, this.random.workload);
       this.clients.push(client);
       client.start();
     }
@@ -289,7 +289,7 @@ export class World {
   #bootstrapAlone(servers: number): void {
     const foundingMember = this.addHost([]);
     foundingMember.start();
-    const rng = this.chances.nodes;
+    const rng = this.random.nodes;
     for (let i = 1; i < servers; i++) this.#startSoon(this.addHost([foundingMember.address]), rng);
   }
 
@@ -299,7 +299,7 @@ export class World {
     for (const own of all) {
       const host = this.addHost(all.filter((address) => address !== own));
       host.expect = expect;
-      this.#startSoon(host, this.chances.bootstrap);
+      this.#startSoon(host, this.random.bootstrap);
     }
   }
 
@@ -317,10 +317,10 @@ export class World {
       host,
       network: this.network,
       rng: new Rng(chance.uint32()),
-      streamRng: new Rng(this.chances.streams.uint32()),
-      keyRng: new Rng(this.chances.keys.uint32()),
-      leaseRng: new Rng(this.chances.leases.uint32()),
-      watchRng: new Rng(this.chances.watches.uint32()),
+      streamRng: new Rng(this.random.streams.uint32()),
+      keyRng: new Rng(this.random.keys.uint32()),
+      leaseRng: new Rng(this.random.leases.uint32()),
+      watchRng: new Rng(this.random.watches.uint32()),
       validate: this.validate,
       marks: this.marks,
       trace: this.trace,
@@ -330,7 +330,7 @@ export class World {
       now: () => this.scheduler.nowMillis,
       commitMax: () => this.checkers.commits.commitMax,
       check: (work) => this.checkers.check(work),
-      asked: (client) => this.checkers.onSight?.({ type: 'asked', client }),
+      asked: (client) => this.checkers.onObservation?.({ type: 'asked', client }),
     });
   }
 

@@ -7,7 +7,7 @@ import type { ApplyMeta, Command } from '../../../src/machine/commands/commands.
 import type { Index } from '../../../src/raft/types.js';
 import type { Marks } from '../marks.js';
 import type { MachineModel } from '../models/machine-model.js';
-import type { Moment } from './append-times.js';
+import type { AppendTime } from './append-times.js';
 import { demand } from './violation.js';
 
 /** Maximum delay of a trim, milliseconds. The age counts from the first reading after a record, up
@@ -20,7 +20,7 @@ export class AgeChecker {
   readonly #marks: Marks;
   readonly #nowMillis: () => number;
   /** When the records of an entry were appended. */
-  readonly #appended = new Map<Index, Moment>();
+  readonly #appended = new Map<Index, AppendTime>();
   /** When the retention of a stream was last changed, true time in milliseconds. */
   readonly #limited = new Map<string, number>();
   #electedAt = 0;
@@ -36,7 +36,7 @@ export class AgeChecker {
   }
 
   /** Called after the model executed a committed command. */
-  applied(moment: Moment, { index }: ApplyMeta, command: Command): void {
+  applied(moment: AppendTime, { index }: ApplyMeta, command: Command): void {
     if (command.op === 'append') this.#appended.set(index, moment);
     if (command.op === 'changeStream') this.#limited.set(command.stream, this.#nowMillis());
     for (const { stream, youngest, ageMillisMax } of this.#model.aged) {

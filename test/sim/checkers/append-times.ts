@@ -4,10 +4,10 @@
 
 import type { ApplyMeta } from '../../../src/machine/commands/commands.js';
 import type { Entry, Index, Term } from '../../../src/raft/types.js';
-import type { Hands } from './fastest-clock.js';
+import type { FastestClock } from './fastest-clock.js';
 
 /** When a leader appended an entry. */
-export interface Moment {
+export interface AppendTime {
   readonly term: Term;
   readonly nowMillis: number;
   /** The highest time that any clock can have counted until then, milliseconds. */
@@ -15,20 +15,20 @@ export interface Moment {
 }
 
 /** Records when leaders append entries. */
-export class Moments {
-  readonly #hands: Hands;
+export class AppendTimes {
+  readonly #fastestClock: FastestClock;
   readonly #nowMillis: () => number;
   /** The moments of commands that are not committed yet. */
-  readonly #open = new Map<Index, Moment[]>();
+  readonly #open = new Map<Index, AppendTime[]>();
 
-  constructor(hands: Hands, nowMillis: () => number) {
-    this.#hands = hands;
+  constructor(fastestClock: FastestClock, nowMillis: () => number) {
+    this.#fastestClock = fastestClock;
     this.#nowMillis = nowMillis;
   }
 
   /** Called when a leader appends entries. */
   appended(entries: readonly Entry[]): void {
-    const { fastMillis } = this.#hands;
+    const { fastMillis } = this.#fastestClock;
     const nowMillis = this.#nowMillis();
     for (const { index, term, kind } of entries) {
       if (kind !== 'command') continue;
@@ -40,7 +40,7 @@ export class Moments {
   }
 
   /** When the committed command was appended. Can be called only once per index. */
-  committed({ index, term }: ApplyMeta): Moment | undefined {
+  committed({ index, term }: ApplyMeta): AppendTime | undefined {
     const moment = this.#open.get(index)?.find((one) => one.term === term);
     this.#open.delete(index);
     return moment;

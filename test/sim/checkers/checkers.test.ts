@@ -15,7 +15,7 @@ import { CommitChecker } from './commit-checker.js';
 import { ConfigurationChecker } from './configuration-checker.js';
 import { LogChecker } from './log-checker.js';
 import { RecoveryChecker } from './recovery-checker.js';
-import { type Persist, Shadow } from './tracked-member.js';
+import { type Persist, TrackedMember } from './tracked-member.js';
 import { Violation } from './violation.js';
 import { VoteChecker } from './vote-checker.js';
 
@@ -51,8 +51,10 @@ function persist(entries: readonly Entry[], truncateFrom: number | null = null):
 /** Three members of one cluster, with all checkers. */
 class Table {
   readonly marks = new Marks();
-  readonly shadows = new Map([1, 2, 3].map((id) => [id, new Shadow(id, `s${id}`, base)]));
-  readonly commits = new CommitChecker(this.shadows);
+  readonly trackedMembers = new Map(
+    [1, 2, 3].map((id) => [id, new TrackedMember(id, `s${id}`, base)]),
+  );
+  readonly commits = new CommitChecker(this.trackedMembers);
   readonly log = new LogChecker(this.commits, this.marks);
   readonly votes = new VoteChecker();
   readonly recovery = new RecoveryChecker(this.marks, this.commits);
@@ -64,8 +66,8 @@ class Table {
     this.commits.commitMax = base.index;
   }
 
-  at(id: number): Shadow {
-    return this.shadows.get(id) as Shadow;
+  at(id: number): TrackedMember {
+    return this.trackedMembers.get(id) as TrackedMember;
   }
 
   /** Writes entry `index` to the logs and disks of these members. */

@@ -13,15 +13,15 @@ import type { Entry, Index, LogBase, MemberId, Term } from '../../../src/raft/ty
 import type { Driver } from '../../../src/replica/consensus/driver.js';
 import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
 import { decodeMessage } from '../../../src/wire/peer/message-codec.js';
-import type { Sight } from '../faults/observation.js';
+import type { Observation } from '../faults/observation.js';
 import type { Mark, Marks } from '../marks.js';
 import { MachineModel } from '../models/machine-model.js';
 import type { Trace } from '../trace.js';
 import { AgeChecker } from './age-checker.js';
-import { Moments } from './append-times.js';
+import { AppendTimes } from './append-times.js';
 import { CommitChecker } from './commit-checker.js';
 import { ConfigurationChecker } from './configuration-checker.js';
-import type { Hands } from './fastest-clock.js';
+import type { FastestClock } from './fastest-clock.js';
 import type { Watcher } from './hooks.js';
 import { LeaseChecker, type LeaseCheckerDeps } from './lease-checker.js';
 import { LogChecker } from './log-checker.js';
@@ -29,7 +29,7 @@ import { MachineChecker } from './machine-checker.js';
 import { Outages } from './outages.js';
 import { QueueChecker } from './queue-checker.js';
 import { RecoveryChecker } from './recovery-checker.js';
-import { type Pending, type Persist, prefixHash, Shadow } from './tracked-member.js';
+import { type Pending, type Persist, prefixHash, TrackedMember } from './tracked-member.js';
 import { demand, Violation } from './violation.js';
 import type { VoteChecker } from './vote-checker.js';
 
@@ -42,7 +42,7 @@ const overlookedMillis = 2000;
 
 /** All checkers of one world. */
 export class Checkers implements Watcher {
-  readonly shadows = new Map<MemberId, Shadow>();
+  readonly trackedMembers = new Map<MemberId, TrackedMember>();
   readonly model = new MachineModel();
   readonly commits: CommitChecker;
   readonly log: LogChecker;
@@ -55,20 +55,20 @@ export class Checkers implements Watcher {
   violation: Error | null = null;
   /** Whether a check runs now. */
   isChecking = false;
-  /** Called for every sight. It must not act immediately, only in its own event. */
-  onSight: ((sight: Sight) => void) | null = null;
+  /** Called for every observation. It must not act immediately, only in its own event. */
+  onObservation: ((observation: Observation) => void) | null = null;
   /** Called when the state of a member is frozen. It must not act immediately either. */
-  onFrozen: ((shadow: Shadow) => void) | null = null;
+  onFrozen: ((tracked: TrackedMember) => void) | null = null;
   /** The driver of each member's current or last run. */
   readonly drivers = new Map<MemberId, Driver>();
-  readonly #hands: Hands;
-  readonly #moments: Moments;
+  readonly #fastestClock: FastestClock;
+  readonly #appendTimes: AppendTimes;
   readonly #queues: QueueChecker;
   readonly #votes: VoteChecker;
   readonly #recovery: RecoveryChecker;
   readonly #marks: Marks;
   readonly #trace: Trace;
-  readonly #current: () => Shadow | null;
+  readonly #current: () => TrackedMember | null;
   /** Configurations in the logs, by index. */
   readonly #configurationAt = new Map<Index, { readonly hash: number; readonly entry: Entry }[]>();
   #configurationsCommitted: Index = 0;
@@ -83,10 +83,10 @@ export class Checkers implements Watcher {
       readonly trace: Trace;
       readonly votes: VoteChecker;
       /** The clocks of the servers. */
-      readonly hands: Hands;
+      readonly fastestClock: FastestClock;
       /** The versions that the newest program supports. */
       readonly versions: MachineVersions;
-      readonly current: () => Shadow | null;
+      readonly current: () => TrackedMember | null;
     },
   ) {
     const { marks } = deps;
@@ -94,19 +94,19 @@ export class Checkers implements Watcher {
     this.#trace = deps.trace;
     this.#current = deps.current;
     this.#votes = deps.votes;
-    this.commits = new CommitChecker(this.shadows);
+    this.commits = new CommitChecker(this.trackedMembers);
     this.commits.commitMax = base.index;
     this.log = new LogChecker(this.commits, marks);
     const committed = this.commits;
     const { model } = this;
-    this.#hands = deps.hands;
+    this.#fastestClock = deps.fastestClock;
     // Round trips make an election timeout up to five times as long.
     const stallMillis = overlookedMillis + 5 * deps.electionMillis;
     this.outages = new Outages({ leaderlessMillis: overlookedMillis, stallMillis });
     this.leases = new LeaseChecker({ ...deps, model: model.leases, outages: this.outages });
     this.ages = new AgeChecker(model, marks, deps.nowMillis);
     this.#queues = new QueueChecker(model, marks);
-    this.#moments = new Moments(deps.hands, deps.nowMillis);
+    this.#appendTimes = new AppendTimes(deps.fastestClock, deps.nowMillis);
     this.machines = new MachineChecker(base.index, {
       model,
       committed,
@@ -133,13 +133,13 @@ export class Checkers implements Watcher {
   }
 
   /** Called when a member has opened its log. */
-  opened(id: MemberId, name: string, recovered: RecoveredLog): Shadow {
-    let shadow = this.shadows.get(id);
-    if (shadow === undefined) {
-      shadow = new Shadow(id, name, recovered.origin);
-      this.shadows.set(id, shadow);
+  opened(id: MemberId, name: string, recovered: RecoveredLog): TrackedMember {
+    let tracked = this.trackedMembers.get(id);
+    if (tracked === undefined) {
+      tracked = new TrackedMember(id, name, recovered.origin);
+      this.trackedMembers.set(id, tracked);
     }
-    const known = shadow;
+    const known = tracked;
     this.check(() => this.#recovery.opened(known, recovered));
     return known;
   }
@@ -149,8 +149,8 @@ export class Checkers implements Watcher {
   }
 
   started(driver: Driver): void {
-    const shadow = this.#current();
-    if (shadow !== null) this.drivers.set(shadow.id, driver);
+    const tracked = this.#current();
+    if (tracked !== null) this.drivers.set(tracked.id, driver);
   }
 
   stepped(input: Input | null, effects: readonly Effect[]): void {
@@ -158,111 +158,111 @@ export class Checkers implements Watcher {
       if (input?.type === 'read') this.#readBegins(input.ref);
       return;
     }
-    const shadow = this.#current();
-    if (shadow === null) return;
+    const tracked = this.#current();
+    if (tracked === null) return;
     this.check(() => {
       if (input?.type === 'read') this.#readBegins(input.ref);
-      this.#stepped(shadow, effects);
+      this.#stepped(tracked, effects);
     });
   }
 
   applied(machine: Machine, meta: ApplyMeta, command: Command | null, reply: Reply | null): void {
-    const shadow = this.#current();
-    if (shadow === null || this.violation !== null) return;
-    this.check(() => this.machines.applied(shadow, machine, meta, { command, reply }));
+    const tracked = this.#current();
+    if (tracked === null || this.violation !== null) return;
+    this.check(() => this.machines.applied(tracked, machine, meta, { command, reply }));
   }
 
   frozen(machine: Machine): void {
     // `#current` is not usable: the operator's request to stop a server runs outside its events.
-    const shadow = [...this.shadows.values()].find((one) => one.machine === machine);
-    if (shadow === undefined || shadow.store?.isDamaged === true) return;
-    shadow.frozenAt = machine.appliedIndex;
-    shadow.doubtfulSnapshots.delete(machine.appliedIndex);
-    if (this.machines.isHarmed(machine)) shadow.harmedSnapshots.add(machine.appliedIndex);
-    else shadow.harmedSnapshots.delete(machine.appliedIndex);
-    this.check(() => this.machines.compare(shadow, machine, machine.appliedIndex));
-    this.onFrozen?.(shadow);
+    const tracked = [...this.trackedMembers.values()].find((one) => one.machine === machine);
+    if (tracked === undefined || tracked.store?.isDamaged === true) return;
+    tracked.frozenAt = machine.appliedIndex;
+    tracked.doubtfulSnapshots.delete(machine.appliedIndex);
+    if (this.machines.isHarmed(machine)) tracked.harmedSnapshots.add(machine.appliedIndex);
+    else tracked.harmedSnapshots.delete(machine.appliedIndex);
+    this.check(() => this.machines.compare(tracked, machine, machine.appliedIndex));
+    this.onFrozen?.(tracked);
   }
 
   restored(machine: Machine): void {
-    const shadow = this.#current();
-    if (shadow !== null) this.check(() => this.machines.restored(shadow, machine));
+    const tracked = this.#current();
+    if (tracked !== null) this.check(() => this.machines.restored(tracked, machine));
   }
 
   /** Called when the oldest pending write of a member is on its disk. */
-  persisted(shadow: Shadow): void {
+  persisted(tracked: TrackedMember): void {
     this.check(() => {
-      const pending = shadow.pending.shift();
-      demand(pending !== undefined, () => `${shadow.name}: a persist ends that never began`);
+      const pending = tracked.pending.shift();
+      demand(pending !== undefined, () => `${tracked.name}: a persist ends that never began`);
       const { persist, hashes } = pending as Pending;
       const { hardState, truncateFrom, entries } = persist;
       if (hardState !== null) {
-        this.#votes.hardState(shadow, hardState);
-        shadow.hardState = hardState;
+        this.#votes.hardState(tracked, hardState);
+        tracked.hardState = hardState;
       }
-      if (truncateFrom !== null) shadow.disk.cut(truncateFrom);
+      if (truncateFrom !== null) tracked.disk.cut(truncateFrom);
       for (let i = 0; i < entries.length; i++) {
         const { index, term } = entries[i] as Entry;
         const hash = hashes[i] as number;
-        shadow.disk.add(index, term, hash);
-        this.log.onDisk(shadow, index, term, hash);
+        tracked.disk.add(index, term, hash);
+        this.log.onDisk(tracked, index, term, hash);
       }
     });
-    this.onSight?.({ type: 'written', shadow });
+    this.onObservation?.({ type: 'written', tracked });
   }
 
   /** Called when a member sends a frame on the consensus channel. */
-  sending(shadow: Shadow, frame: Uint8Array): void {
+  sending(tracked: TrackedMember, frame: Uint8Array): void {
     const code = frame[0];
     if (code !== voteReplyCode && code !== appendReplyCode) return;
-    this.check(() => this.#votes.sent(shadow, decodeMessage(frame)));
+    this.check(() => this.#votes.sent(tracked, decodeMessage(frame)));
   }
 
-  #stepped(shadow: Shadow, effects: readonly Effect[]): void {
+  #stepped(tracked: TrackedMember, effects: readonly Effect[]): void {
     const last = effects[effects.length - 1];
     const reported = last?.type === 'roleChanged' ? last : null;
-    const leads = reported === null ? shadow.leads : reported.role === 'leader';
+    const leads = reported === null ? tracked.leads : reported.role === 'leader';
     let isTouched = false;
     for (const effect of effects) {
       switch (effect.type) {
         case 'persist':
-          this.#persists(shadow, effect, { leads, term: reported?.term ?? shadow.term });
+          this.#persists(tracked, effect, { leads, term: reported?.term ?? tracked.term });
           isTouched = true;
           break;
         case 'apply':
-          this.commits.committed(shadow, effect.upTo);
-          this.#trace.number(effect.upTo * 64 + shadow.id);
+          this.commits.committed(tracked, effect.upTo);
+          this.#trace.number(effect.upTo * 64 + tracked.id);
           this.#trace.number(this.commits.hash(effect.upTo));
-          this.#configurationsUpTo(shadow, effect.upTo);
+          this.#configurationsUpTo(tracked, effect.upTo);
           break;
         case 'answerRead':
-          this.#readEnds(shadow, effect.ref, effect.index);
+          this.#readEnds(tracked, effect.ref, effect.index);
           break;
         case 'configured':
-          shadow.configuration = effect.configuration;
-          shadow.configurationIndex = effect.index;
+          tracked.configuration = effect.configuration;
+          tracked.configurationIndex = effect.index;
           break;
         case 'fetch':
           this.#marks.hit('entries fetched from disk');
           break;
         case 'roleChanged':
-          this.#roleChanged(shadow, effect);
+          this.#roleChanged(tracked, effect);
           break;
         case 'note':
-          this.#trace.event(`${shadow.name}: ${effect.event}`, this.#fields(effect.fields));
+          this.#trace.event(`${tracked.name}: ${effect.event}`, this.#fields(effect.fields));
           break;
         default:
       }
     }
-    if (isTouched) this.configurations.active(shadow);
+    if (isTouched) this.configurations.active(tracked);
     if (!leads) return;
-    const { term, commit, memory } = shadow;
-    this.outages.led({ term, commit, lastIndex: memory.lastIndex }, this.#hands.fastMillis);
+    const { term, commit, memory } = tracked;
+    this.outages.led({ term, commit, lastIndex: memory.lastIndex }, this.#fastestClock.fastMillis);
   }
 
   /** Checks that everything with a duration ended in time. */
   #validateTime(meta: ApplyMeta, command: Command): void {
-    const moment = this.#moments.committed(meta);
+    const moment = this.#appendTimes.committed(meta);
     if (moment === undefined) return;
     this.leases.applied(moment, command);
     this.ages.applied(moment, meta, command);
@@ -274,20 +274,20 @@ export class Checkers implements Watcher {
   }
 
   #persists(
-    shadow: Shadow,
+    tracked: TrackedMember,
     persist: Persist,
     now: { readonly leads: boolean; readonly term: Term },
   ): void {
     const { leads } = now;
-    this.log.persists(shadow, persist, now);
+    this.log.persists(tracked, persist, now);
     const { truncateFrom, entries } = persist;
-    const { memory } = shadow;
-    const { configurationIndexes } = shadow;
+    const { memory } = tracked;
+    const { configurationIndexes } = tracked;
     if (truncateFrom !== null) {
       memory.cut(truncateFrom);
       while ((configurationIndexes.at(-1) ?? 0) >= truncateFrom) configurationIndexes.pop();
     }
-    if (leads) this.#moments.appended(entries);
+    if (leads) this.#appendTimes.appended(entries);
     const hashes: number[] = [];
     let hash = memory.hash(memory.lastIndex);
     for (const entry of entries) {
@@ -296,17 +296,17 @@ export class Checkers implements Watcher {
       memory.add(entry.index, entry.term, hash);
       if (entry.configuration === null) continue;
       configurationIndexes.push(entry.index);
-      if (leads) this.configurations.proposed(shadow, entry);
+      if (leads) this.configurations.proposed(tracked, entry);
       const known = this.#configurationAt.get(entry.index);
       if (known === undefined) this.#configurationAt.set(entry.index, [{ hash, entry }]);
       else known.push({ hash, entry });
     }
-    shadow.pending.push({ persist, hashes });
-    if (this.#trace.isOn) this.#traceOf(shadow, persist);
-    if (entries.length > 0) this.onSight?.({ type: 'appends', shadow, entries, leads });
+    tracked.pending.push({ persist, hashes });
+    if (this.#trace.isOn) this.#traceOf(tracked, persist);
+    if (entries.length > 0) this.onObservation?.({ type: 'appends', tracked, entries, leads });
   }
 
-  #traceOf(shadow: Shadow, { truncateFrom, hardState, entries }: Persist): void {
+  #traceOf(tracked: TrackedMember, { truncateFrom, hardState, entries }: Persist): void {
     const cut = truncateFrom === null ? '' : ` cut from ${truncateFrom}`;
     const hard = hardState === null ? '' : ` term ${hardState.term} vote ${hardState.vote}`;
     const [first, last] = [entries[0], entries[entries.length - 1]];
@@ -314,52 +314,52 @@ export class Checkers implements Watcher {
       first === undefined || last === undefined
         ? ''
         : ` entries ${first.index}…${last.index} of term ${last.term}`;
-    this.#trace.line(`${shadow.name}: writes${cut}${hard}${list}`);
+    this.#trace.line(`${tracked.name}: writes${cut}${hard}${list}`);
   }
 
-  #configurationsUpTo(shadow: Shadow, upTo: Index): void {
+  #configurationsUpTo(tracked: TrackedMember, upTo: Index): void {
     for (let index = this.#configurationsCommitted + 1; index <= upTo; index++) {
       this.#configurationsCommitted = index;
       const candidates = this.#configurationAt.get(index);
       if (candidates === undefined) continue;
-      const hash = shadow.memory.hash(index);
+      const hash = tracked.memory.hash(index);
       const configuration = candidates.find((one) => one.hash === hash)?.entry.configuration;
       if (!configuration) continue;
       this.configurations.committed(index, configuration);
-      const stays = configuration.members.some(({ id }) => id === shadow.id);
-      if (shadow.leads && !stays) this.#marks.hit('leader removed');
+      const stays = configuration.members.some(({ id }) => id === tracked.id);
+      if (tracked.leads && !stays) this.#marks.hit('leader removed');
     }
   }
 
-  #roleChanged(shadow: Shadow, effect: Extract<Effect, { type: 'roleChanged' }>): void {
+  #roleChanged(tracked: TrackedMember, effect: Extract<Effect, { type: 'roleChanged' }>): void {
     const { role, term, leader } = effect;
-    demand(term >= shadow.hardState.term, () => `${shadow.name}: its term fell to ${term}`);
-    if (role === 'leader' && (!shadow.leads || shadow.term !== term)) {
-      this.log.elected(shadow, term);
+    demand(term >= tracked.hardState.term, () => `${tracked.name}: its term fell to ${term}`);
+    if (role === 'leader' && (!tracked.leads || tracked.term !== term)) {
+      this.log.elected(tracked, term);
       this.#marks.hit('leader elected');
     }
-    if (role !== shadow.role || term !== shadow.term) {
-      this.#trace.event(`${shadow.name}: ${role} in term ${term}, leader ${leader}`);
+    if (role !== tracked.role || term !== tracked.term) {
+      this.#trace.event(`${tracked.name}: ${role} in term ${term}, leader ${leader}`);
     }
-    const isElected = role === 'leader' && (!shadow.leads || shadow.term !== term);
-    shadow.role = role;
-    shadow.term = term;
+    const isElected = role === 'leader' && (!tracked.leads || tracked.term !== term);
+    tracked.role = role;
+    tracked.term = term;
     if (isElected) this.leases.elected();
     if (isElected) this.ages.elected();
-    if (isElected) this.onSight?.({ type: 'elected', shadow });
+    if (isElected) this.onObservation?.({ type: 'elected', tracked });
   }
 
   #readBegins(ref: number): void {
     this.#current()?.reads.set(ref, this.commits.commitMax);
   }
 
-  #readEnds(shadow: Shadow, ref: number, index: Index): void {
-    const least = shadow.reads.get(ref);
-    demand(least !== undefined, () => `${shadow.name}: read ${ref} is answered twice or unasked`);
+  #readEnds(tracked: TrackedMember, ref: number, index: Index): void {
+    const least = tracked.reads.get(ref);
+    demand(least !== undefined, () => `${tracked.name}: read ${ref} is answered twice or unasked`);
     demand(
       index >= (least as Index),
-      () => `${shadow.name}: stale read ${ref}: index ${index}, but ${least} was committed before`,
+      () => `${tracked.name}: stale read ${ref}: index ${index}, but ${least} was committed before`,
     );
-    shadow.reads.delete(ref);
+    tracked.reads.delete(ref);
   }
 }

@@ -6,7 +6,7 @@
 import type { Index, MemberId, Term } from '../../../src/raft/types.js';
 import type { CommittedPrefixes } from './log-checker.js';
 import { moreThanHalf } from './majorities.js';
-import type { Shadow } from './tracked-member.js';
+import type { TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
 /** The one committed log. */
@@ -15,10 +15,10 @@ export class CommitChecker implements CommittedPrefixes {
   readonly #hashes: number[] = [];
   /** The highest committed index of each term, in order. */
   readonly #byTerm: { readonly term: Term; upTo: Index }[] = [];
-  readonly #shadows: ReadonlyMap<MemberId, Shadow>;
+  readonly #trackedMembers: ReadonlyMap<MemberId, TrackedMember>;
 
-  constructor(shadows: ReadonlyMap<MemberId, Shadow>) {
-    this.#shadows = shadows;
+  constructor(trackedMembers: ReadonlyMap<MemberId, TrackedMember>) {
+    this.#trackedMembers = trackedMembers;
   }
 
   hash(index: Index): number {
@@ -35,11 +35,11 @@ export class CommitChecker implements CommittedPrefixes {
   }
 
   /** Called when a member considers everything up to `upTo` committed. */
-  committed(shadow: Shadow, upTo: Index): void {
-    const { memory, name } = shadow;
+  committed(tracked: TrackedMember, upTo: Index): void {
+    const { memory, name } = tracked;
     demand(upTo <= memory.lastIndex, () => `${name} commits ${upTo} beyond its log`);
     const isNew = upTo > this.commitMax;
-    for (let index = shadow.commit + 1; index <= upTo; index++) {
+    for (let index = tracked.commit + 1; index <= upTo; index++) {
       const hash = memory.hash(index);
       if (index > this.commitMax) this.#hashes[index] = hash;
       else {
@@ -49,24 +49,24 @@ export class CommitChecker implements CommittedPrefixes {
         );
       }
     }
-    shadow.commit = upTo;
+    tracked.commit = upTo;
     if (!isNew) return;
     this.commitMax = upTo;
     const newest = this.#byTerm[this.#byTerm.length - 1];
-    if (newest !== undefined && newest.term >= shadow.term) newest.upTo = upTo;
-    else this.#byTerm.push({ term: shadow.term, upTo });
+    if (newest !== undefined && newest.term >= tracked.term) newest.upTo = upTo;
+    else this.#byTerm.push({ term: tracked.term, upTo });
     // A prefix hash covers all entries before it, so checking the last one is enough.
-    this.#demandDurable(shadow, upTo);
+    this.#demandDurable(tracked, upTo);
   }
 
-  #demandDurable(shadow: Shadow, index: Index): void {
-    const { configuration, name } = shadow;
+  #demandDurable(tracked: TrackedMember, index: Index): void {
+    const { configuration, name } = tracked;
     const hash = this.hash(index);
     for (const voters of [configuration.voters, configuration.votersOutgoing]) {
       if (voters.length === 0) continue;
       let holding = 0;
       for (const id of voters) {
-        const disk = this.#shadows.get(id)?.disk;
+        const disk = this.#trackedMembers.get(id)?.disk;
         if (disk !== undefined && disk.lastIndex >= index && disk.hash(index) === hash) holding++;
       }
       demand(

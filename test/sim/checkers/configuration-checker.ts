@@ -7,7 +7,7 @@
 import type { Configuration, Entry, Index, MemberId } from '../../../src/raft/types.js';
 import type { Marks } from '../marks.js';
 import { moreThanHalf } from './majorities.js';
-import type { Shadow } from './tracked-member.js';
+import type { TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
 /** Checks configuration entries. */
@@ -21,21 +21,21 @@ export class ConfigurationChecker {
     this.#marks = marks;
   }
 
-  /** A leader puts a configuration into its log; `shadow` is as it was before. */
-  proposed(shadow: Shadow, entry: Entry): void {
+  /** A leader puts a configuration into its log; `tracked` is as it was before. */
+  proposed(tracked: TrackedMember, entry: Entry): void {
     demand(
-      shadow.memory.term(shadow.commit) === shadow.term,
-      () => `${shadow.name} begins change ${entry.index} before it committed in its own term`,
+      tracked.memory.term(tracked.commit) === tracked.term,
+      () => `${tracked.name} begins change ${entry.index} before it committed in its own term`,
     );
     demand(
-      shadow.configurationIndex <= shadow.commit,
+      tracked.configurationIndex <= tracked.commit,
       () =>
-        `${shadow.name} begins change ${entry.index} while ${shadow.configurationIndex} is not committed`,
+        `${tracked.name} begins change ${entry.index} while ${tracked.configurationIndex} is not committed`,
     );
   }
 
   /** After a step: what a member goes by is the newest in its log, cut or grown (thesis 4.1). */
-  active({ name, configurationIndex, configurationIndexes, memory }: Shadow): void {
+  active({ name, configurationIndex, configurationIndexes, memory }: TrackedMember): void {
     const newest = configurationIndexes[configurationIndexes.length - 1];
     demand(
       newest === undefined ? configurationIndex <= memory.baseIndex : configurationIndex === newest,

@@ -42,7 +42,7 @@ export interface Handling {
 }
 
 /** Checks the handlers of a queue. */
-export class QueueJudge {
+export class DeliveryChecker {
   readonly #world: World;
   /** All calls of handlers, by `GROUP.SEQ`. */
   readonly #handlings = new Map<string, Handling[]>();
@@ -53,7 +53,7 @@ export class QueueJudge {
 
   /** Called when a handler begins. */
   began(handling: Handling): void {
-    const { checkers, validate, hands, scheduler } = this.#world;
+    const { checkers, validate, fastestClock, scheduler } = this.#world;
     const { groups } = checkers.model;
     const { group, job } = handling;
     const { seq, deliveries } = job;
@@ -68,7 +68,7 @@ export class QueueJudge {
     demand(deliveries <= deliveriesMax, say('is one too many'));
     const isTwice = others.some((other) => other.job.deliveries === deliveries);
     demand(!isTwice, say('is handled twice'));
-    if (hands.fastMillis - scheduler.nowMillis > sameMillis) return;
+    if (fastestClock.fastMillis - scheduler.nowMillis > sameMillis) return;
     demand(!known.isDone, say('begins after the acknowledgement'));
     demand(groups.isHeld(known) && known.deliveries === deliveries, say('begins after its end'));
     const isShared = others.some((other) => this.#isActive(other));

@@ -4,7 +4,7 @@
  */
 
 /** The fastest clock of a world. */
-export class Hands {
+export class FastestClock {
   readonly #nowMillis: () => number;
   /** The rates of the running servers' clocks; 1 is true time. */
   readonly #rates: () => Iterable<number>;

@@ -9,7 +9,7 @@ import type { LeaseId } from '../../../src/base/lease-id.js';
 import type { Command } from '../../../src/machine/commands/commands.js';
 import type { Marks } from '../marks.js';
 import type { LeaseModel } from '../models/lease-model.js';
-import type { Moment } from './append-times.js';
+import type { AppendTime } from './append-times.js';
 import type { Outages } from './outages.js';
 import { demand } from './violation.js';
 
@@ -33,7 +33,7 @@ export interface LeaseCheckerDeps {
 export class LeaseChecker {
   readonly #deps: LeaseCheckerDeps;
   /** For each lease, the moment of the entry that last granted or renewed it. */
-  readonly #renewed = new Map<LeaseId, Moment>();
+  readonly #renewed = new Map<LeaseId, AppendTime>();
   #electedAt = 0;
   /** Maximum delay of the end of a lease, without outages, milliseconds. */
   lateMillisMax = 0;
@@ -47,7 +47,7 @@ export class LeaseChecker {
   }
 
   /** Called after the model executed a committed command. */
-  applied(moment: Moment, command: Command): void {
+  applied(moment: AppendTime, command: Command): void {
     const { model, marks } = this.#deps;
     for (const lease of model.alive) this.#renewed.set(lease, moment);
     if (command.op === 'renewLeases') marks.hit('lease renewed');
@@ -69,7 +69,7 @@ export class LeaseChecker {
     }
   }
 
-  #ended(lease: LeaseId, ttlMillis: number, end: Moment): void {
+  #ended(lease: LeaseId, ttlMillis: number, end: AppendTime): void {
     const { marks, outages, believedMillis } = this.#deps;
     const since = this.#renewed.get(lease);
     if (since === undefined) return;

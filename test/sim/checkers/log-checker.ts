@@ -5,7 +5,7 @@
 
 import type { Index, MemberId, Term } from '../../../src/raft/types.js';
 import type { Marks } from '../marks.js';
-import type { Persist, Shadow } from './tracked-member.js';
+import type { Persist, TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
 /** Hashes of all committed prefixes. */
@@ -30,17 +30,17 @@ export class LogChecker {
   }
 
   /**
-   * Called when a member truncates or appends in `term`. `shadow` still has the state before it. A
+   * Called when a member truncates or appends in `term`. `tracked` still has the state before it. A
    * late append from the leader of this term may truncate what a later leader has committed. This
    * member was not in that majority, or it would be in the later term. What was committed up to
    * this term must stay.
    */
   persists(
-    shadow: Shadow,
+    tracked: TrackedMember,
     { truncateFrom, entries }: Persist,
     { leads, term }: { readonly leads: boolean; readonly term: Term },
   ): void {
-    const { memory, name } = shadow;
+    const { memory, name } = tracked;
     if (truncateFrom !== null && truncateFrom <= memory.lastIndex) {
       demand(!leads, () => `leader append-only: ${name} leads and cuts its log at ${truncateFrom}`);
       const held = Math.min(this.#committed.committedBefore(term + 1), memory.lastIndex);
@@ -48,11 +48,11 @@ export class LogChecker {
         truncateFrom <= held && memory.hash(truncateFrom) === this.#committed.hash(truncateFrom);
       demand(!isCommitted, () => `${name} cuts at ${truncateFrom} what is committed`);
       demand(
-        truncateFrom > shadow.commit,
+        truncateFrom > tracked.commit,
         () => `${name} cuts at ${truncateFrom} below its commit`,
       );
       this.#marks.hit('log truncated');
-      if (truncateFrom <= shadow.configurationIndex) {
+      if (truncateFrom <= tracked.configurationIndex) {
         this.#marks.hit('uncommitted configuration truncated');
       }
     }
@@ -62,17 +62,20 @@ export class LogChecker {
   }
 
   /** Called when a prefix is on a disk. Entries with the same index and term end equal prefixes. */
-  onDisk(shadow: Shadow, index: Index, term: Term, hash: number): void {
+  onDisk(tracked: TrackedMember, index: Index, term: Term, hash: number): void {
     const key = index * 0x1_0000 + term;
     const known = this.#prefixes.get(key);
     if (known === undefined) this.#prefixes.set(key, hash);
     else {
-      demand(known === hash, () => `logs do not match at ${index} of term ${term}: ${shadow.name}`);
+      demand(
+        known === hash,
+        () => `logs do not match at ${index} of term ${term}: ${tracked.name}`,
+      );
     }
   }
 
-  elected(shadow: Shadow, term: Term): void {
-    const { id, name, memory } = shadow;
+  elected(tracked: TrackedMember, term: Term): void {
+    const { id, name, memory } = tracked;
     const before = this.#leaders.get(term);
     demand(
       before === undefined || before === id,

@@ -11,7 +11,7 @@ import { stateHash } from '../../machine/state-hash.js';
 import type { Marks } from '../marks.js';
 import { type MachineModel, replyWord } from '../models/machine-model.js';
 import type { CommittedPrefixes } from './log-checker.js';
-import type { Shadow } from './tracked-member.js';
+import type { TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
 /** Number of entries between two comparisons of whole states. */
@@ -52,20 +52,20 @@ export class MachineChecker {
   }
 
   applied(
-    shadow: Shadow,
+    tracked: TrackedMember,
     machine: Machine,
     meta: ApplyMeta,
     work: { readonly command: Command | null; readonly reply: Reply | null },
   ): void {
     const { index } = meta;
     const { command, reply } = work;
-    const { name } = shadow;
-    if (shadow.machine !== machine) {
-      shadow.machine = machine;
-      shadow.machineIndex = shadow.memory.baseIndex;
+    const { name } = tracked;
+    if (tracked.machine !== machine) {
+      tracked.machine = machine;
+      tracked.machineIndex = tracked.memory.baseIndex;
     }
-    demand(index === shadow.machineIndex + 1, () => `${name} applies ${index} out of order`);
-    shadow.machineIndex = index;
+    demand(index === tracked.machineIndex + 1, () => `${name} applies ${index} out of order`);
+    tracked.machineIndex = index;
     demand(index <= this.#committed.commitMax, () => `${name} applies ${index}, not committed`);
     if (index === this.appliedMax + 1) {
       this.#words[index] = this.#ask(meta, command);
@@ -83,7 +83,7 @@ export class MachineChecker {
     if (first !== undefined && first <= (this.#restoredAt.get(machine) ?? 0)) {
       this.#marks.hit('idempotency key repeated after a snapshot');
     }
-    if (index % hashEvery === 0) this.compare(shadow, machine, index);
+    if (index % hashEvery === 0) this.compare(tracked, machine, index);
   }
 
   /** Marks a machine whose state was corrupted on purpose. It is no longer compared. */
@@ -97,35 +97,35 @@ export class MachineChecker {
 
   /** Checks a machine restored from a snapshot. Its entry must be committed and in the server's
    * log, and its state must be the one that was frozen there, in any run. */
-  restored(shadow: Shadow, machine: Machine): void {
+  restored(tracked: TrackedMember, machine: Machine): void {
     const { appliedIndex: index, appliedTerm: term } = machine;
-    const { name, disk } = shadow;
+    const { name, disk } = tracked;
     demand(index <= this.#committed.commitMax, () => `${name} restores ${index}, not committed`);
     demand(index <= disk.lastIndex, () => `${name} restores ${index}, ahead of its log`);
     demand(
       index === disk.baseIndex || term === disk.term(index),
       () => `${name} restores entry ${index} of term ${term}, and its log has another`,
     );
-    const isDoubtful = shadow.doubtfulSnapshots.has(index);
+    const isDoubtful = tracked.doubtfulSnapshots.has(index);
     const isHarmed = isDoubtful
       ? stateHash(machine) !== this.#hashes.get(index)
-      : shadow.harmedSnapshots.has(index);
+      : tracked.harmedSnapshots.has(index);
     if (isHarmed) this.harm(machine);
     const isKnown = isHarmed || this.#hashes.has(index);
     demand(isKnown, () => `${name} restores ${index}, where no state was frozen`);
-    this.compare(shadow, machine, index);
+    this.compare(tracked, machine, index);
     this.#restoredAt.set(machine, index);
-    shadow.machine = machine;
-    shadow.machineIndex = index;
+    tracked.machine = machine;
+    tracked.machineIndex = index;
   }
 
   /** Checks that the whole state equals that of the other members at this index. */
-  compare(shadow: Shadow, machine: Machine, index: Index): void {
+  compare(tracked: TrackedMember, machine: Machine, index: Index): void {
     if (this.#harmed.has(machine)) return;
     const hash = stateHash(machine);
     const known = this.#hashes.get(index);
     if (known === undefined) this.#hashes.set(index, hash);
-    else demand(hash === known, () => `${shadow.name} has another state than others at ${index}`);
+    else demand(hash === known, () => `${tracked.name} has another state than others at ${index}`);
   }
 
   /** The reply of the model. */

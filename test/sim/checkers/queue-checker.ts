@@ -8,7 +8,7 @@ import type { ApplyMeta, Command } from '../../../src/machine/commands/commands.
 import type { Index } from '../../../src/raft/types.js';
 import type { Marks } from '../marks.js';
 import { type MachineModel, textOf } from '../models/machine-model.js';
-import type { Moment } from './append-times.js';
+import type { AppendTime } from './append-times.js';
 import { demand } from './violation.js';
 
 /** Checks delays and idempotency keys against true time. */
@@ -26,7 +26,7 @@ export class QueueChecker {
   }
 
   /** Called after the model executed a committed command. */
-  applied({ fastMillis }: Moment, { index }: ApplyMeta, command: Command): void {
+  applied({ fastMillis }: AppendTime, { index }: ApplyMeta, command: Command): void {
     this.#fastMillis[index] = fastMillis;
     const since = (start: Index): number =>
       fastMillis - (this.#fastMillis[start] ?? Number.NEGATIVE_INFINITY);

@@ -22,10 +22,10 @@ export function checkRecords(
   const known = new Map<string, string>();
   const errors: string[] = [];
   let open = 0;
-  for (const { name, isUp, server, shadow } of world.hosts) {
-    const machine = (shadow?.machine ?? null) as Machine | null;
+  for (const { name, isUp, server, tracked } of world.hosts) {
+    const machine = (tracked?.machine ?? null) as Machine | null;
     const store = server?.store ?? null;
-    if (!isUp || shadow === null || machine === null || store === null) continue;
+    if (!isUp || tracked === null || machine === null || store === null) continue;
     const take = ({ index, streams }: RetainedEntry, entry: Entry | null): void => {
       for (const stream of streams ?? []) {
         const record = entry === null ? null : recordsIn(entry.data)(stream, 0);
@@ -41,7 +41,7 @@ export function checkRecords(
         known.set(what, content);
       }
     };
-    const last = Math.min(machine.appliedIndex, shadow.disk.lastIndex);
+    const last = Math.min(machine.appliedIndex, tracked.disk.lastIndex);
     for (const retained of machine.retainedRecords().entries({ first: 1, last })) {
       if (retained === null) continue;
       open += 1;

@@ -6,10 +6,10 @@
 import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
 import type { Marks } from '../marks.js';
 import type { CommittedPrefixes } from './log-checker.js';
-import { type PrefixLog, prefixHash, type Shadow } from './tracked-member.js';
+import { type PrefixLog, prefixHash, type TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
-/** Checks the result of opening a log, and updates the shadow to it. */
+/** Checks the result of opening a log, and updates `tracked` to it. */
 export class RecoveryChecker {
   readonly #marks: Marks;
   readonly #committed: CommittedPrefixes;
@@ -19,20 +19,20 @@ export class RecoveryChecker {
     this.#committed = committed;
   }
 
-  opened(shadow: Shadow, recovered: RecoveredLog): void {
-    const { name, disk, pending } = shadow;
+  opened(tracked: TrackedMember, recovered: RecoveredLog): void {
+    const { name, disk, pending } = tracked;
     if (recovered.tornBytes > 0) this.#marks.hit('torn tail cut');
-    shadow.pending = [];
-    if (shadow.mayBeReplaced) this.#maybeReplaced(shadow, recovered);
-    let found = fits(shadow, recovered);
+    tracked.pending = [];
+    if (tracked.mayBeReplaced) this.#maybeReplaced(tracked, recovered);
+    let found = fits(tracked, recovered);
     for (const { persist, hashes } of found ? [] : pending) {
-      if (persist.hardState !== null) shadow.hardState = persist.hardState;
+      if (persist.hardState !== null) tracked.hardState = persist.hardState;
       if (persist.truncateFrom !== null) disk.cut(persist.truncateFrom);
-      found = fits(shadow, recovered);
+      found = fits(tracked, recovered);
       for (let i = 0; !found && i < persist.entries.length; i++) {
         const entry = persist.entries[i] as (typeof persist.entries)[number];
         disk.add(entry.index, entry.term, hashes[i] as number);
-        found = fits(shadow, recovered);
+        found = fits(tracked, recovered);
       }
       if (!found) continue;
       this.#marks.hit('write survived the crash it was in');
@@ -43,29 +43,29 @@ export class RecoveryChecker {
       () =>
         `${name} forgot: its log ends at ${recovered.lastIndex}, ` +
         `term ${recovered.hardState.term}, ` +
-        `but its disk had ${disk.lastIndex}, term ${shadow.hardState.term}`,
+        `but its disk had ${disk.lastIndex}, term ${tracked.hardState.term}`,
     );
     checkTail(name, disk, recovered);
-    this.#checkBase(shadow, recovered);
-    shadow.memory.copy(disk);
-    shadow.commit = recovered.base.index;
-    shadow.logBase = recovered.base.index;
-    shadow.role = 'follower';
-    shadow.reads.clear();
+    this.#checkBase(tracked, recovered);
+    tracked.memory.copy(disk);
+    tracked.commit = recovered.base.index;
+    tracked.logBase = recovered.base.index;
+    tracked.role = 'follower';
+    tracked.reads.clear();
     const { base, origin, configurations } = recovered;
     // A snapshot contains a configuration that its server never wrote.
-    shadow.configurationIndexes = base.index > origin.index ? [base.configurationIndex] : [];
-    for (const { index } of configurations) shadow.configurationIndexes.push(index);
+    tracked.configurationIndexes = base.index > origin.index ? [base.configurationIndex] : [];
+    for (const { index } of configurations) tracked.configurationIndexes.push(index);
     const newest = configurations[configurations.length - 1];
-    shadow.configuration = newest?.configuration ?? base.configuration;
-    shadow.configurationIndex = newest?.index ?? base.configurationIndex;
+    tracked.configuration = newest?.configuration ?? base.configuration;
+    tracked.configurationIndex = newest?.index ?? base.configurationIndex;
   }
 
   /** A log replaced by a snapshot begins after it, without entries. Term and vote must be
    * unchanged, because they are promises; `fits` checks them. */
-  #maybeReplaced(shadow: Shadow, { base, lastIndex }: RecoveredLog): void {
-    shadow.mayBeReplaced = false;
-    const { disk } = shadow;
+  #maybeReplaced(tracked: TrackedMember, { base, lastIndex }: RecoveredLog): void {
+    tracked.mayBeReplaced = false;
+    const { disk } = tracked;
     const isOwn = base.index <= disk.lastIndex && disk.term(base.index) === base.term;
     if (isOwn || base.index !== lastIndex) return;
     this.#marks.hit('snapshot of another installed');
@@ -73,7 +73,7 @@ export class RecoveryChecker {
   }
 
   /** The base of a log must be a committed entry of that log, so that it cannot be truncated. */
-  #checkBase({ name, disk }: Shadow, { base, origin }: RecoveredLog): void {
+  #checkBase({ name, disk }: TrackedMember, { base, origin }: RecoveredLog): void {
     demand(origin.index === disk.baseIndex, () => `${name} forgot where its log began`);
     if (base.index === origin.index) return;
     this.#marks.hit('started from a compacted log');
@@ -86,7 +86,7 @@ export class RecoveryChecker {
   }
 }
 
-function fits({ disk, hardState }: Shadow, recovered: RecoveredLog): boolean {
+function fits({ disk, hardState }: TrackedMember, recovered: RecoveredLog): boolean {
   const { lastIndex, termRuns, hardState: found } = recovered;
   const lastTerm = termRuns[termRuns.length - 1]?.term ?? recovered.base.term;
   return (

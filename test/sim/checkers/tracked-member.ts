@@ -73,7 +73,7 @@ export interface Pending {
 }
 
 /** What the checkers know about one member. */
-export class Shadow {
+export class TrackedMember {
   readonly id: MemberId;
   /** Name of the host, for messages. */
   readonly name: string;

@@ -7,7 +7,7 @@
 import type { Message } from '../../../src/raft/messages.js';
 import type { HardState, MemberId } from '../../../src/raft/types.js';
 import { noMember } from '../../../src/raft/types.js';
-import type { Shadow } from './tracked-member.js';
+import type { TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
 /** Checks votes and acknowledgements when they are sent. */
@@ -15,20 +15,20 @@ export class VoteChecker {
   readonly #votes = new Map<number, MemberId>();
 
   /** Called when a hard state is on disk. */
-  hardState(shadow: Shadow, { term, vote }: HardState): void {
+  hardState(tracked: TrackedMember, { term, vote }: HardState): void {
     demand(
-      term >= shadow.hardState.term,
-      () => `${shadow.name}: the term falls on disk to ${term}`,
+      term >= tracked.hardState.term,
+      () => `${tracked.name}: the term falls on disk to ${term}`,
     );
-    if (vote !== noMember) this.#vote(shadow, term, vote);
+    if (vote !== noMember) this.#vote(tracked, term, vote);
   }
 
   /** Called when a message is sent. */
-  sent(shadow: Shadow, message: Message): void {
-    const { name, disk, hardState } = shadow;
+  sent(tracked: TrackedMember, message: Message): void {
+    const { name, disk, hardState } = tracked;
     if (message.type === 'voteReply') {
       if (message.preVote || !message.granted) return;
-      this.#vote(shadow, message.term, message.to);
+      this.#vote(tracked, message.term, message.to);
       const isOnDisk = hardState.term === message.term && hardState.vote === message.to;
       demand(
         isOnDisk || hardState.term > message.term,
@@ -46,12 +46,12 @@ export class VoteChecker {
     }
   }
 
-  #vote(shadow: Shadow, term: number, vote: MemberId): void {
-    const key = shadow.id * 0x1_0000 + term;
+  #vote(tracked: TrackedMember, term: number, vote: MemberId): void {
+    const key = tracked.id * 0x1_0000 + term;
     const before = this.#votes.get(key);
     demand(
       before === undefined || before === vote,
-      () => `${shadow.name} votes twice in term ${term}: for ${before} and ${vote}`,
+      () => `${tracked.name} votes twice in term ${term}: for ${before} and ${vote}`,
     );
     this.#votes.set(key, vote);
   }

@@ -28,7 +28,7 @@ interface Watch {
   since: number;
 }
 
-export class ZooKeeperJudge {
+export class ZooKeeperChecker {
   lastZxid = 0;
   /** The events that `setWatches` has caused. */
   missedEvents = 0;

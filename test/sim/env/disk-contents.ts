@@ -181,7 +181,7 @@ interface NameChange {
 }
 
 /** The disk of one machine. */
-export class Media {
+export class DiskContents {
   readonly #names = new Map<string, Content>();
   #durableNames = new Map<string, Content>();
   /** Changes of names since the last sync of a directory, in order. */

@@ -14,7 +14,7 @@ function stream(seed: number, purpose: number): Rng {
 }
 
 /** The random streams used during a run, one for each purpose. */
-export interface Chances {
+export interface RandomStreams {
   readonly net: Rng;
   readonly disk: Rng;
   readonly faults: Rng;
@@ -43,7 +43,7 @@ export interface Chances {
 }
 
 /** The streams for the run of a world. */
-export function chancesOf(seed: number): Chances {
+export function randomStreamsOf(seed: number): RandomStreams {
   return {
     net: stream(seed, 1),
     disk: stream(seed, 2),

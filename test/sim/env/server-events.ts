@@ -9,21 +9,21 @@ import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
 import type { ControlMessage } from '../../../src/wire/peer/peer-messages.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { StoreWatcher } from './sim-store.js';
 
 /** Receives the events of a server. */
 export interface ServerEvents extends StoreWatcher {
-  /** The log is open. Returns the shadow of this member. */
-  opened(place: Membership, opened: OpenedWal): Shadow;
-  persisted(shadow: Shadow): void;
+  /** The log is open. Returns what the checkers know of this member. */
+  opened(place: Membership, opened: OpenedWal): TrackedMember;
+  persisted(tracked: TrackedMember): void;
   /** The log will drop its entries up to this one. */
   compacts(index: Index): void;
   /** A snapshot may replace the beginning of its log. */
-  installs(shadow: Shadow): void;
+  installs(tracked: TrackedMember): void;
   /** The log has free space again, or has run out of it. */
   spaceChanged(hasSpace: boolean): void;
-  sending(shadow: Shadow, frame: Uint8Array): void;
+  sending(tracked: TrackedMember, frame: Uint8Array): void;
   /** Scrubbing found damage. */
   damaged(finding: ScrubFinding): void;
   /** The server sends a control message. */

@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
 import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.js';
 import { diskContract } from '../../storage/disk-contract.js';
-import { Media, type NameModel } from './disk-contents.js';
+import { DiskContents, type NameModel } from './disk-contents.js';
 import { inMacroTask, Scheduler } from './scheduler.js';
 import { type DiskHabits, SimDisk } from './sim-disk.js';
 import { SimProcess } from './sim-process.js';
@@ -30,7 +30,7 @@ function habits(names: NameModel): DiskHabits {
 /** A disk with its own process and clock. */
 class Bench {
   readonly scheduler = new Scheduler();
-  readonly media = new Media();
+  readonly contents = new DiskContents();
   readonly habits: DiskHabits;
   process = new SimProcess('p', 1, this.scheduler);
   disk: SimDisk;
@@ -39,7 +39,7 @@ class Bench {
   constructor(seed: number, names: NameModel = 'weak') {
     this.#rng = new Rng(seed);
     this.habits = habits(names);
-    this.disk = new SimDisk(this.media, this.habits, this.process, this.#rng);
+    this.disk = new SimDisk(this.contents, this.habits, this.process, this.#rng);
   }
 
   /** Waits until all pending operations have ended. */
@@ -60,13 +60,13 @@ class Bench {
   powerCut(): void {
     this.process.end();
     this.disk.processEnded();
-    this.media.powerCut(this.#rng, this.habits.names);
+    this.contents.powerCut(this.#rng, this.habits.names);
     this.process = new SimProcess('p', 2, this.scheduler);
-    this.disk = new SimDisk(this.media, this.habits, this.process, this.#rng);
+    this.disk = new SimDisk(this.contents, this.habits, this.process, this.#rng);
   }
 
   bytes(path: string): Uint8Array | null {
-    const content = this.media.get(path);
+    const content = this.contents.get(path);
     return content === undefined ? null : content.bytes.subarray(0, content.size);
   }
 }
@@ -171,7 +171,7 @@ test('names survive as a prefix of what was done, or in any subset', async () =>
         bench.create('d/a');
         bench.create('d/b');
         bench.powerCut();
-        seen.add(bench.media.list('d').join(''));
+        seen.add(bench.contents.list('d').join(''));
       }
       const wanted = names === 'ordered' ? ['', 'a', 'ab'] : ['', 'a', 'ab', 'b'];
       assert.equal([...seen].sort(), wanted);

@@ -1,5 +1,5 @@
 /**
- * The `Disk` of one process on the media of its machine. Every operation takes virtual time and can
+ * The `Disk` of one process on the disk of its machine. Every operation takes virtual time and can
  * fail on request. If the process ends during an operation, it is done, partly done or not done.
  */
 
@@ -11,7 +11,7 @@ import type {
   Done,
   OpenOptions,
 } from '../../../src/storage/disk/disk.js';
-import { Content, type Media, type NameModel } from './disk-contents.js';
+import { Content, type DiskContents, type NameModel } from './disk-contents.js';
 import type { SimProcess } from './sim-process.js';
 
 /** The current behaviour of a disk. The nemesis changes it. */
@@ -40,7 +40,7 @@ interface Running {
 
 /** A disk as one process sees it. */
 export class SimDisk implements Disk {
-  readonly media: Media;
+  readonly contents: DiskContents;
   readonly habits: DiskHabits;
   /** Number of injected failures. */
   faults = 0;
@@ -48,8 +48,8 @@ export class SimDisk implements Disk {
   readonly #rng: Rng;
   readonly #running = new Set<Running>();
 
-  constructor(media: Media, habits: DiskHabits, process: SimProcess, rng: Rng) {
-    this.media = media;
+  constructor(contents: DiskContents, habits: DiskHabits, process: SimProcess, rng: Rng) {
+    this.contents = contents;
     this.habits = habits;
     this.#process = process;
     this.#rng = rng;
@@ -72,7 +72,7 @@ export class SimDisk implements Disk {
   ): void {
     if (!options.create) {
       return this.#read(() => {
-        const content = this.media.get(path);
+        const content = this.contents.get(path);
         if (content === undefined) done(missing('open', path), null);
         else done(null, new SimFile(this, path, content, options));
       });
@@ -81,9 +81,9 @@ export class SimDisk implements Disk {
     let error: DiskError | null = null;
     const apply = (): void => {
       if (this.habits.spaceBytes <= 0) error = full('open', path);
-      else if (this.media.get(path) !== undefined) {
+      else if (this.contents.get(path) !== undefined) {
         error = { code: 'EEXIST', message: `open ${path}: EEXIST` };
-      } else this.media.set(path, content);
+      } else this.contents.set(path, content);
     };
     this.change(apply, 0, () => {
       if (error !== null) done(error, null);
@@ -93,14 +93,14 @@ export class SimDisk implements Disk {
 
   size(path: string, done: (error: DiskError | null, bytes: number) => void): void {
     this.#read(() => {
-      const content = this.media.get(path);
+      const content = this.contents.get(path);
       if (content === undefined) done(missing('stat', path), 0);
       else done(null, content.size);
     });
   }
 
   list(path: string, done: (error: DiskError | null, names: readonly string[]) => void): void {
-    this.#read(() => done(null, this.media.list(path)));
+    this.#read(() => done(null, this.contents.list(path)));
   }
 
   makeDirectory(_path: string, done: Done): void {
@@ -110,14 +110,14 @@ export class SimDisk implements Disk {
   rename(from: string, to: string, done: Done): void {
     let error: DiskError | null = null;
     const apply = (): void => {
-      const content = this.media.get(from);
+      const content = this.contents.get(from);
       if (content === undefined) {
         error = missing('rename', from);
         return;
       }
-      this.habits.spaceBytes += this.media.get(to)?.size ?? 0;
-      this.media.set(to, content);
-      this.media.delete(from);
+      this.habits.spaceBytes += this.contents.get(to)?.size ?? 0;
+      this.contents.set(to, content);
+      this.contents.delete(from);
     };
     this.change(apply, 0, () => done(error));
   }
@@ -125,8 +125,8 @@ export class SimDisk implements Disk {
   remove(path: string, done: Done): void {
     let removed = false;
     const apply = (): void => {
-      this.habits.spaceBytes += this.media.get(path)?.size ?? 0;
-      removed = this.media.delete(path);
+      this.habits.spaceBytes += this.contents.get(path)?.size ?? 0;
+      removed = this.contents.delete(path);
     };
     this.change(apply, 0, () => done(removed ? null : missing('unlink', path)));
   }
@@ -146,7 +146,7 @@ export class SimDisk implements Disk {
   }
 
   syncDirectory(path: string, done: Done): void {
-    const apply = (): void => this.media.syncDirectory(path, this.habits.names);
+    const apply = (): void => this.contents.syncDirectory(path, this.habits.names);
     this.change(apply, 0, () => done(null), true);
   }
 

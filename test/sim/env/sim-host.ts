@@ -9,14 +9,14 @@ import type { Membership } from '../../../src/raft/types.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import { demand, Violation } from '../checkers/violation.js';
 import { witnessOf } from '../faults/lost-disks.js';
 import { newerVersion, olderVersion } from '../faults/upgrades.js';
 import type { Mark } from '../marks.js';
 import { upgradesClass } from '../swarm.js';
 import type { World } from '../world.js';
-import { Media } from './disk-contents.js';
+import { DiskContents } from './disk-contents.js';
 import type { ServerEvents } from './server-events.js';
 import { type DiskHabits, SimDisk } from './sim-disk.js';
 import type { SimProcess } from './sim-process.js';
@@ -31,7 +31,7 @@ export class SimHost {
   readonly number: number;
   readonly name: string;
   readonly address: string;
-  readonly media = new Media();
+  readonly contents = new DiskContents();
   readonly habits: DiskHabits;
   process: SimProcess | null = null;
   server: SimServer | null = null;
@@ -80,8 +80,8 @@ export class SimHost {
   }
 
   /** What the checkers know about the member whose disk this is. */
-  get shadow(): Shadow | null {
-    return this.server?.shadow ?? null;
+  get tracked(): TrackedMember | null {
+    return this.server?.tracked ?? null;
   }
 
   /** Key and incarnation of the present folder. */
@@ -103,13 +103,13 @@ export class SimHost {
   start(): void {
     if (this.process !== null) return;
     // Key and incarnation are new at each start until they are on disk.
-    if (this.#isUsed && !this.media.list('/data').includes('identity.json')) this.#folders += 1;
+    if (this.#isUsed && !this.contents.list('/data').includes('identity.json')) this.#folders += 1;
     this.#isUsed = true;
     const world = this.#world;
     const process = world.newProcess(this.name);
     process.stepWall(this.#wallAheadMillis);
     process.tenant = this;
-    const disk = new SimDisk(this.media, this.habits, process, world.chances.disk);
+    const disk = new SimDisk(this.contents, this.habits, process, world.random.disk);
     const { name, address, number, run } = this;
     const server = new SimServer(
       {
@@ -128,8 +128,8 @@ export class SimHost {
         process,
         disk,
         network: world.network,
-        rng: world.chances.nodes,
-        gossipRng: world.chances.gossip,
+        rng: world.random.nodes,
+        gossipRng: world.random.gossip,
         log: world.log(name),
         events: this.#events(process),
       },
@@ -145,17 +145,18 @@ export class SimHost {
   kill(power: boolean): void {
     const { process } = this;
     if (process === null) return;
-    const { trace, marks, network, chances } = this.#world;
+    const { trace, marks, network, random } = this.#world;
     if (this.server?.isStarting === true) marks.hit('crash during recovery');
-    if (this.server?.shadow?.leads === true) marks.hit('leader crashed');
+    if (this.server?.tracked?.leads === true) marks.hit('leader crashed');
     if (this.isBootstrap) marks.hit('crash while bootstrap');
-    if (this.media.list('/data/log').includes('manifest.tmp')) marks.hit('crash while compacting');
+    if (this.contents.list('/data/log').includes('manifest.tmp'))
+      marks.hit('crash while compacting');
     trace.event(`${this.name} ${power ? 'loses power' : 'is killed'}`);
     this.#endProcess(process, power);
     network.deafen(this.address, power);
     if (!power) return;
     marks.hit('power cut');
-    this.media.powerCut(chances.disk, this.habits.names);
+    this.contents.powerCut(random.disk, this.habits.names);
   }
 
   /** Whether it is to create a cluster with others and has not joined one yet. */
@@ -184,7 +185,7 @@ export class SimHost {
   wipe(): void {
     this.kill(true);
     this.#world.trace.event(`${this.name} loses its disk`);
-    this.media.wipe();
+    this.contents.wipe();
     this.#folders += 1;
     this.#isUsed = false;
     this.#looksFirst = false;
@@ -208,7 +209,7 @@ export class SimHost {
 
   /** The operator gives all addresses to a server that has not found a cluster yet. */
   reseed(): void {
-    if (this.shadow === null && !this.isRemoved && this.#seeds.length > 0) this.#nameAll();
+    if (this.tracked === null && !this.isRemoved && this.#seeds.length > 0) this.#nameAll();
   }
 
   /** Does the same for a server whose configured addresses have all left for good. */
@@ -243,14 +244,14 @@ export class SimHost {
         checkers.check(() => bootstrap.opened(place, recovered.origin));
         return checkers.opened(place.memberId, this.name, recovered);
       },
-      persisted: (shadow) => checkers.persisted(shadow),
-      installs: (shadow) => {
+      persisted: (tracked) => checkers.persisted(tracked),
+      installs: (tracked) => {
         trace.event(`${this.name} installs a snapshot`);
-        shadow.mayBeReplaced = true;
+        tracked.mayBeReplaced = true;
       },
       damaged: (finding) => this.#damageFound(finding),
       spaceChanged: (hasSpace) => marks.hit(hasSpace ? 'disk full ridden out' : 'disk full'),
-      sending: (shadow, frame) => checkers.sending(shadow, frame),
+      sending: (tracked, frame) => checkers.sending(tracked, frame),
       saying: (run, message) => checkers.check(() => bootstrap.said(run, message)),
       supervisor: ({ incarnation }) => {
         if (incarnation === this.incarnation) return;
@@ -309,14 +310,14 @@ export class SimHost {
       isChecking: () => checkers.isChecking || scheduler.current !== process,
       checkpointed: (index) => {
         if (!process.isUp) marks.hit('batch of the store survived the crash it was in');
-        const { lastIndex } = (this.shadow as Shadow).disk;
+        const { lastIndex } = (this.tracked as TrackedMember).disk;
         checkers.check(() => {
           demand(index <= lastIndex, () => `${this.name} stores ${index}, ahead of its log`);
         });
       },
       compacts: (index) => {
-        const stored = StoreFile.on(this.media)?.checkpointIndex ?? 0;
-        const indexMax = Math.max(stored, (this.shadow as Shadow).logBase);
+        const stored = StoreFile.on(this.contents)?.checkpointIndex ?? 0;
+        const indexMax = Math.max(stored, (this.tracked as TrackedMember).logBase);
         checkers.check(() => {
           demand(index <= indexMax, () => `${this.name} compacts to ${index}, ahead of its store`);
         });
@@ -339,7 +340,7 @@ export class SimHost {
 
   /** An old server delays an upgrade, except for one that became a member just then. */
   #mayBeTooOld(): boolean {
-    const { id, configuration } = this.shadow as Shadow;
+    const { id, configuration } = this.tracked as TrackedMember;
     return this.isSetBack || !configuration.voters.includes(id);
   }
 

@@ -34,7 +34,7 @@ import type { Channel, ClientStream } from '../../../src/transport/api/transport
 import { decodeControl } from '../../../src/wire/peer/peer-codec.js';
 import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import { OldReplica } from '../faults/upgrades.js';
 import { livesClass, type Swarm } from '../swarm.js';
 import type { Network } from './network.js';
@@ -96,7 +96,7 @@ export interface ServerDeps {
 /** One run of a server. */
 export class SimServer {
   /** Null until the server is a member. */
-  shadow: Shadow | null = null;
+  tracked: TrackedMember | null = null;
   /** True while the server opens its folder. */
   isStarting = true;
   replica: Replica | null = null;
@@ -122,7 +122,7 @@ export class SimServer {
       if (error !== null) return this.#fail(error.message);
       this.#isKept = identity !== null;
       if (identity !== null) return this.#loaded(identity);
-      if (this.#deps.disk.media.list(logFolder).length > 0) {
+      if (this.#deps.disk.contents.list(logFolder).length > 0) {
         return this.#fail('DAMAGED: a log but no identity');
       }
       const { peerId, incarnation } = this.#plan.identity;
@@ -285,7 +285,7 @@ export class SimServer {
   #addState(place: Membership, opened: OpenedWal, done: OpenedDone): void {
     const of = { clusterId: place.clusterId, newestVersion: this.#plan.versions.newest };
     withState(this.#deps, of, this.#watched(place, opened), (error, whole) => {
-      (this.shadow as Shadow).store = whole?.state.store ?? null;
+      (this.tracked as TrackedMember).store = whole?.state.store ?? null;
       done(error, whole === null ? null : this.#readOver(whole));
     });
   }
@@ -330,7 +330,7 @@ export class SimServer {
         openIncoming({ ...place, logDirectory: logFolder }, offer, done);
       },
       installIncoming: (place, done) => {
-        this.#deps.events.installs(this.shadow as Shadow);
+        this.#deps.events.installs(this.tracked as TrackedMember);
         installSnapshot(this.#checked(), this.#walOptions(place), this.#walDeps(), (error) => {
           this.#open(place, (fault, opened) => done(error ?? fault, opened));
         });
@@ -351,9 +351,9 @@ export class SimServer {
   ): void {
     const { disk } = this.#deps;
     const removeAll = (): void => {
-      disk.media.delete(storePath);
+      disk.contents.delete(storePath);
       for (const each of [snapshotFolder, incomingPath, logFolder]) {
-        for (const name of disk.media.list(each)) disk.media.delete(`${each}/${name}`);
+        for (const name of disk.contents.list(each)) disk.contents.delete(`${each}/${name}`);
       }
     };
     disk.change(removeAll, 0, () => {
@@ -424,11 +424,11 @@ export class SimServer {
   /** Wraps the log for the replica, so that the checkers see when a batch is on disk. */
   #watched(place: Membership, opened: OpenedWal): OpenedWal {
     const { events } = this.#deps;
-    const shadow = events.opened(place, opened);
-    this.shadow = shadow;
+    const tracked = events.opened(place, opened);
+    this.tracked = tracked;
     this.store = opened.store;
     const store = watchedLog(opened.store, {
-      persisted: () => events.persisted(shadow),
+      persisted: () => events.persisted(tracked),
       compacts: (index) => events.compacts(index),
       spaceChanged: (hasSpace) => events.spaceChanged(hasSpace),
     });
@@ -436,8 +436,8 @@ export class SimServer {
   }
 
   #sending(channel: Channel, frame: Uint8Array): void {
-    if ((channel === 'consensus' || channel === 'entries') && this.shadow !== null) {
-      this.#deps.events.sending(this.shadow, frame);
+    if ((channel === 'consensus' || channel === 'entries') && this.tracked !== null) {
+      this.#deps.events.sending(this.tracked, frame);
     } else if (channel === 'control' && this.#plan.bootstrap !== null) {
       if (isOfBootstrap(frame)) this.#deps.events.saying(this.#run, decodeControl(frame));
     }

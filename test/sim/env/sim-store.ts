@@ -24,7 +24,7 @@ import { checkpointHeader } from '../../../src/replica/checkpoints/checkpoint.js
 import type { StoreDirectory } from '../../../src/replica/checkpoints/open-state.js';
 import type { VerifyOptions } from '../../../src/storage/store/verifier.js';
 import type { Mark } from '../marks.js';
-import { Content, type Media } from './disk-contents.js';
+import { Content, type DiskContents } from './disk-contents.js';
 import { MemoryStore } from './memory-store.js';
 import type { SimDisk } from './sim-disk.js';
 
@@ -61,8 +61,8 @@ export class StoreFile extends Content {
   #rowBytes = 0;
 
   /** The store on a disk; null: it has none. */
-  static on(media: Media): StoreFile | null {
-    return (media.get(storePath) as StoreFile | undefined) ?? null;
+  static on(contents: DiskContents): StoreFile | null {
+    return (contents.get(storePath) as StoreFile | undefined) ?? null;
   }
 
   /** The last entry of its checkpoint; 0: it has none. */
@@ -100,12 +100,12 @@ export class StoreFile extends Content {
 /** The directory of the store on a simulated disk. */
 export function simStoreDirectory(disk: SimDisk, watcher: StoreWatcher): StoreDirectory {
   const create = (): void => {
-    if (StoreFile.on(disk.media) === null) disk.media.set(storePath, new StoreFile());
+    if (StoreFile.on(disk.contents) === null) disk.contents.set(storePath, new StoreFile());
   };
   return {
     open: (done) => {
       disk.change(create, 0, () => {
-        const file = StoreFile.on(disk.media) as StoreFile;
+        const file = StoreFile.on(disk.contents) as StoreFile;
         disk.syncDirectory('/data', () => {
           if (file.isHeaderDamaged) done(damagedHeader, null);
           else done(null, new SimStore(disk, file, watcher));

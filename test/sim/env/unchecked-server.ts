@@ -8,11 +8,11 @@ import { Rng } from '../../../src/base/rng.js';
 import { machineVersions } from '../../../src/machine/versions.js';
 import type { ClusterStatus } from '../../../src/wire/client/client-messages.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import { demand } from '../checkers/violation.js';
 import { calmSwarm } from '../scenarios/many-servers.js';
 import { Trace } from '../trace.js';
-import { Media } from './disk-contents.js';
+import { DiskContents } from './disk-contents.js';
 import { Network } from './network.js';
 import { Scheduler } from './scheduler.js';
 import type { ServerEvents } from './server-events.js';
@@ -74,7 +74,7 @@ export class UncheckedServer {
   readonly command: ServerCommand;
   readonly #local: LocalNetwork;
   readonly #host: number;
-  #media = new Media();
+  #contents = new DiskContents();
   #process: SimProcess | null = null;
   #disk: SimDisk | null = null;
   #server: SimServer | null = null;
@@ -107,7 +107,7 @@ export class UncheckedServer {
     const incarnation = `${this.#host}`.padStart(4, '0') + `${this.#starts}`.padStart(12, '0');
     const identity: ServerRun = { peerId: `${address} ${this.#starts}`, incarnation };
     const process = new SimProcess(address, this.#local.nextProcess(), scheduler);
-    const disk = new SimDisk(this.#media, { ...swarm.disk }, process, rng);
+    const disk = new SimDisk(this.#contents, { ...swarm.disk }, process, rng);
     trace.event(`${address} (${name}) starts`);
     const server = new SimServer(
       {
@@ -148,13 +148,13 @@ export class UncheckedServer {
   loseDisk(): void {
     this.kill();
     this.#local.trace.event(`${this.address} loses its disk`);
-    this.#media = new Media();
+    this.#contents = new DiskContents();
   }
 
   #events(process: SimProcess): ServerEvents {
     const nothing = (): void => {};
     return {
-      opened: () => ({}) as Shadow,
+      opened: () => ({}) as TrackedMember,
       persisted: nothing,
       compacts: nothing,
       checkpointed: nothing,

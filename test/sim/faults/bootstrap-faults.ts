@@ -43,7 +43,7 @@ const lookEveryMillis = 500;
 const patienceMillis = 5000;
 
 /** Faults during a bootstrap, and the operator who resolves it. */
-export class BootstrapStrikes {
+export class BootstrapFaults {
   /** How often the operator restarted the bootstrap. */
   cures = 0;
   readonly #world: World;
@@ -59,7 +59,7 @@ export class BootstrapStrikes {
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
     this.#nemesis = nemesis;
-    this.#rng = world.chances.bootstrap;
+    this.#rng = world.random.bootstrap;
     this.#kinds = kindsOfStrikes.filter((kind) => world.swarm.faults.has(kind));
   }
 
@@ -269,7 +269,7 @@ export class BootstrapStrikes {
     for (const host of signers) host.wipe();
     bootstrap.givenUp();
     // Their logs belonged to memberships that were never saved. They are gone with the folders.
-    checkers.shadows.clear();
+    checkers.trackedMembers.clear();
     this.#lost.clear();
     for (const host of signers) if (!host.isHeld) host.start();
   }

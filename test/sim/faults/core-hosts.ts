@@ -6,17 +6,17 @@
 import type { Rng } from '../../../src/base/rng.js';
 import type { Configuration, MemberId } from '../../../src/raft/types.js';
 import { moreThanHalf } from '../checkers/majorities.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { SimHost } from '../env/sim-host.js';
 
 /** Chooses such a set at random; null: there is none. */
 export function coreHosts(
   hosts: readonly SimHost[],
-  shadows: Iterable<Shadow>,
+  trackedMembers: Iterable<TrackedMember>,
   given: { readonly rng: Rng; readonly lost: ReadonlySet<MemberId> },
 ): ReadonlySet<SimHost> | null {
   const { rng, lost } = given;
-  const configurations = [...shadows].map(({ configuration }) => configuration);
+  const configurations = [...trackedMembers].map(({ configuration }) => configuration);
   const hostOf = hostsByMember(hosts, configurations);
   for (const [id, host] of hostOf) {
     if (host.isRemoved || host.isDamaged || lost.has(id)) hostOf.delete(id);
@@ -35,9 +35,9 @@ export function coreHosts(
 export function isEnough(
   core: ReadonlySet<SimHost>,
   hosts: readonly SimHost[],
-  shadows: Iterable<Shadow>,
+  trackedMembers: Iterable<TrackedMember>,
 ): boolean {
-  const configurations = [...shadows].map(({ configuration }) => configuration);
+  const configurations = [...trackedMembers].map(({ configuration }) => configuration);
   const hostOf = hostsByMember(hosts, configurations);
   return configurations.every((one) => canDecide(one, hostOf, core));
 }

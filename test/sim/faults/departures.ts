@@ -7,7 +7,7 @@
  */
 
 import type { Rng } from '../../../src/base/rng.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { World } from '../world.js';
 import type { Nemesis } from './nemesis.js';
@@ -33,7 +33,7 @@ export class Departures {
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
     this.#nemesis = nemesis;
-    this.#rng = world.chances.departures;
+    this.#rng = world.random.departures;
   }
 
   start(): void {
@@ -56,8 +56,8 @@ export class Departures {
     });
   }
 
-  #leader(): Shadow | undefined {
-    return [...this.#world.checkers.shadows.values()].find(({ leads }) => leads);
+  #leader(): TrackedMember | undefined {
+    return [...this.#world.checkers.trackedMembers.values()].find(({ leads }) => leads);
   }
 
   #leave(): void {
@@ -86,7 +86,7 @@ export class Departures {
     const id = voters[rng.below(Math.max(1, voters.length))];
     const millis = swarm.policy.deadAfterMillis + rng.between(beyondMillisMin, beyondMillisMax);
     const power = rng.below(2) === 0;
-    const host = hosts.find(({ isUp, shadow }) => isUp && shadow !== null && shadow.id === id);
+    const host = hosts.find(({ isUp, tracked }) => isUp && tracked !== null && tracked.id === id);
     // With fewer than three voters, the cluster cannot lose one.
     if (this.#dead !== null || host === undefined || voters.length < 3) return;
     // There must be a standby that can replace it.

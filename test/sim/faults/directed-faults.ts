@@ -1,6 +1,6 @@
 /**
- * Injects directed faults: one play after another, of the directed kinds that the seed enables. A
- * play is a script that waits for sights (observation.ts) and then strikes. It runs in its own events,
+ * Injects directed faults: one script after another, of the directed kinds that the seed enables. A
+ * script waits for events (observation.ts) and then injects its fault. It runs in its own events,
  * between those of servers.
  * Invariant: a world without directed kinds is unaffected: no event, no random number drawn.
  */
@@ -10,19 +10,19 @@ import type { World } from '../world.js';
 import { crashAtAppend } from './append-faults.js';
 import { changeCut, rashPlan } from './change-faults.js';
 import { breakWindow, killClient } from './client-faults.js';
-import { type Part, Stage, type Wait } from './fault-controls.js';
+import { FaultControls, type Part, type Wait } from './fault-controls.js';
 import { figureEight } from './figure-eight.js';
 import { rotAndCrash } from './log-damage.js';
 import type { Nemesis } from './nemesis.js';
-import type { Sight } from './observation.js';
+import type { Observation } from './observation.js';
 
-/** Start of the first play, milliseconds. Earlier there is no cluster to disturb. */
+/** Start of the first script, milliseconds. Earlier there is no cluster to disturb. */
 const beginsAtMillis = 1500;
 
-/** Longest pause between two plays, milliseconds. */
+/** Longest pause between two scripts, milliseconds. */
 const pauseMillisMax = 2500;
 
-const plays: Readonly<Record<DirectedClass, (stage: Stage) => Part<void>>> = {
+const scripts: Readonly<Record<DirectedClass, (controls: FaultControls) => Part<void>>> = {
   figure8: figureEight,
   changecut: changeCut,
   rashplan: rashPlan,
@@ -32,59 +32,59 @@ const plays: Readonly<Record<DirectedClass, (stage: Stage) => Part<void>>> = {
   rotcrash: rotAndCrash,
 };
 
-/** Runs the directed plays of a world. */
-export class Director {
+/** Runs the directed scripts of a world. */
+export class DirectedFaults {
   readonly #world: World;
-  readonly #stage: Stage;
+  readonly #controls: FaultControls;
   readonly #kinds: readonly DirectedClass[];
-  #play: Part<void> | null = null;
+  #script: Part<void> | null = null;
   #waiting: Wait | null = null;
   #isOver = false;
 
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
-    this.#stage = new Stage(world, nemesis);
+    this.#controls = new FaultControls(world, nemesis);
     this.#kinds = [...world.swarm.faults].filter(isDirected);
   }
 
   start(): void {
     if (this.#kinds.length === 0) return;
-    this.#world.checkers.onSight = (sight) => this.#see(sight);
+    this.#world.checkers.onObservation = (observation) => this.#see(observation);
     this.#later(beginsAtMillis);
   }
 
   stop(): void {
     this.#isOver = true;
     this.#waiting = null;
-    this.#world.checkers.onSight = null;
-    this.#stage.heal();
+    this.#world.checkers.onObservation = null;
+    this.#controls.heal();
   }
 
   #later(fromNowMillis: number): void {
     const { scheduler } = this.#world;
-    const pause = fromNowMillis + this.#stage.rng.below(pauseMillisMax);
+    const pause = fromNowMillis + this.#controls.rng.below(pauseMillisMax);
     scheduler.at(scheduler.nowMillis + pause, null, () => {
       if (this.#isOver) return;
-      const kind = this.#kinds[this.#stage.rng.below(this.#kinds.length)] as DirectedClass;
-      this.#play = plays[kind](this.#stage);
+      const kind = this.#kinds[this.#controls.rng.below(this.#kinds.length)] as DirectedClass;
+      this.#script = scripts[kind](this.#controls);
       this.#goOn(null);
     });
   }
 
-  #see(sight: Sight): void {
+  #see(observation: Observation): void {
     const waiting = this.#waiting;
-    if (waiting === null || waiting.until === null || !waiting.until(sight)) return;
+    if (waiting === null || waiting.until === null || !waiting.until(observation)) return;
     this.#waiting = null;
     const { scheduler } = this.#world;
-    scheduler.at(scheduler.nowMillis, null, () => this.#goOn(sight));
+    scheduler.at(scheduler.nowMillis, null, () => this.#goOn(observation));
   }
 
-  #goOn(sight: Sight | null): void {
-    if (this.#isOver || this.#play === null) return;
-    const next = this.#play.next(sight);
+  #goOn(observation: Observation | null): void {
+    if (this.#isOver || this.#script === null) return;
+    const next = this.#script.next(observation);
     if (next.done === true) {
-      this.#play = null;
-      this.#stage.heal();
+      this.#script = null;
+      this.#controls.heal();
       this.#later(0);
       return;
     }

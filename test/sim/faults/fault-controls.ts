@@ -1,30 +1,30 @@
 /**
- * The tools for a directed play: it can find the leader and see what is on whose disk, wait for a
- * moment, block links, take servers down and slow disks. After the play all of this is undone,
+ * The tools for a directed script: it can find the leader and see what is on whose disk, wait for a
+ * moment, block links, take servers down and slow disks. After the script all of this is undone,
  * except for what a crash lost.
  */
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { Configuration, Entry } from '../../../src/raft/types.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { Mark } from '../marks.js';
 import type { World } from '../world.js';
 import type { Nemesis } from './nemesis.js';
-import type { Sight } from './observation.js';
+import type { Observation } from './observation.js';
 import { changePastPlanner } from './unplanned-changes.js';
 
-/** What a play waits for: a sight (null: only time), or a timeout. */
+/** What a script waits for: an observation (null: only time), or a timeout. */
 export interface Wait {
-  readonly until: ((sight: Sight) => boolean) | null;
+  readonly until: ((observation: Observation) => boolean) | null;
   readonly millis: number;
 }
 
-/** A part of a play. `yield` returns the awaited sight, or null after the timeout. */
-export type Part<T> = Generator<Wait, T, Sight | null>;
+/** A part of a script. `yield` returns the awaited observation, or null after the timeout. */
+export type Part<T> = Generator<Wait, T, Observation | null>;
 
-/** The tools for a directed play. */
-export class Stage {
+/** The tools for a directed script. */
+export class FaultControls {
   readonly world: World;
   readonly rng: Rng;
   readonly nemesis: Nemesis;
@@ -32,7 +32,7 @@ export class Stage {
 
   constructor(world: World, nemesis: Nemesis) {
     this.world = world;
-    this.rng = world.chances.directed;
+    this.rng = world.random.directed;
     this.nemesis = nemesis;
   }
 
@@ -45,23 +45,23 @@ export class Stage {
   }
 
   /** The host of a member, if the member is running. */
-  hostOf(shadow: Shadow | undefined): SimHost | null {
-    if (shadow === undefined) return null;
-    return this.world.hosts.find((host) => host.isUp && host.shadow === shadow) ?? null;
+  hostOf(tracked: TrackedMember | undefined): SimHost | null {
+    if (tracked === undefined) return null;
+    return this.world.hosts.find((host) => host.isUp && host.tracked === tracked) ?? null;
   }
 
   /** The hosts of those of `ids` that are running. */
   hostsOf(ids: readonly number[]): SimHost[] {
-    const { shadows } = this.world.checkers;
-    return ids.map((id) => this.hostOf(shadows.get(id))).filter((host) => host !== null);
+    const { trackedMembers } = this.world.checkers;
+    return ids.map((id) => this.hostOf(trackedMembers.get(id))).filter((host) => host !== null);
   }
 
   /** The leader with the highest term that is up and has finished its start. */
-  leader(): Shadow | null {
-    let newest: Shadow | null = null;
-    for (const { shadow, server, isUp } of this.world.hosts) {
-      if (!isUp || shadow === null || server?.isStarting !== false || !shadow.leads) continue;
-      if (newest === null || shadow.term > newest.term) newest = shadow;
+  leader(): TrackedMember | null {
+    let newest: TrackedMember | null = null;
+    for (const { tracked, server, isUp } of this.world.hosts) {
+      if (!isUp || tracked === null || server?.isStarting !== false || !tracked.leads) continue;
+      if (newest === null || tracked.term > newest.term) newest = tracked;
     }
     return newest;
   }
@@ -87,30 +87,30 @@ export class Stage {
   /** Waits until a core outputs entries to be written that match `fits`. */
   *appends(
     millis: number,
-    fits: (shadow: Shadow, entries: readonly Entry[], leads: boolean) => boolean,
-  ): Part<Shadow | null> {
-    const sight = yield {
-      until: (seen) => seen.type === 'appends' && fits(seen.shadow, seen.entries, seen.leads),
+    fits: (tracked: TrackedMember, entries: readonly Entry[], leads: boolean) => boolean,
+  ): Part<TrackedMember | null> {
+    const observation = yield {
+      until: (seen) => seen.type === 'appends' && fits(seen.tracked, seen.entries, seen.leads),
       millis,
     };
-    return sight?.type === 'appends' ? sight.shadow : null;
+    return observation?.type === 'appends' ? observation.tracked : null;
   }
 
   /** Waits until a write ends. */
-  *writes(millis: number, fits: (shadow: Shadow) => boolean): Part<Shadow | null> {
-    const sight = yield {
-      until: (seen) => seen.type === 'written' && fits(seen.shadow),
+  *writes(millis: number, fits: (tracked: TrackedMember) => boolean): Part<TrackedMember | null> {
+    const observation = yield {
+      until: (seen) => seen.type === 'written' && fits(seen.tracked),
       millis,
     };
-    return sight?.type === 'written' ? sight.shadow : null;
+    return observation?.type === 'written' ? observation.tracked : null;
   }
 
-  *election(millis: number, fits: (shadow: Shadow) => boolean): Part<Shadow | null> {
-    const sight = yield {
-      until: (seen) => seen.type === 'elected' && fits(seen.shadow),
+  *election(millis: number, fits: (tracked: TrackedMember) => boolean): Part<TrackedMember | null> {
+    const observation = yield {
+      until: (seen) => seen.type === 'elected' && fits(seen.tracked),
       millis,
     };
-    return sight?.type === 'elected' ? sight.shadow : null;
+    return observation?.type === 'elected' ? observation.tracked : null;
   }
 
   // ---- doing ----
@@ -144,7 +144,7 @@ export class Stage {
     this.#undo.push(() => network.unblock(from.number, to.number));
   }
 
-  /** Stops a host. It stays down until the end of the play, unless the play starts it. */
+  /** Stops a host. It stays down until the end of the script, unless the script starts it. */
   takeDown(host: SimHost, power: boolean): void {
     host.kill(power);
     host.isHeld = true;
@@ -166,10 +166,10 @@ export class Stage {
   }
 
   /** Requests a membership change from a member's core, without the planner. */
-  askChange(shadow: Shadow): void {
-    const changes = this.#anyChange(shadow.configuration);
+  askChange(tracked: TrackedMember): void {
+    const changes = this.#anyChange(tracked.configuration);
     if (changes.length === 0) return;
-    this.note(changePastPlanner(this.world, shadow, changes, this.rng));
+    this.note(changePastPlanner(this.world, tracked, changes, this.rng));
   }
 
   /** A random new set of voters among the present members, of odd or even size. */
@@ -185,7 +185,7 @@ export class Stage {
     return wanted.length === 0 ? [] : changes;
   }
 
-  /** Undoes everything that the play did. */
+  /** Undoes everything that the script did. */
   heal(): void {
     if (this.#undo.length === 0) return;
     for (const undo of this.#undo.splice(0).reverse()) undo();

@@ -26,7 +26,7 @@ export class LinkFaults {
 
   constructor(world: World) {
     this.#world = world;
-    this.#rng = world.chances.links;
+    this.#rng = world.random.links;
   }
 
   start(): void {

@@ -1,9 +1,9 @@
 /**
- * A play about damage near the end of a log, with whole batches after it. A bit is flipped there,
+ * A script about damage near the end of a log, with whole batches after it. A bit is flipped there,
  * and the server is killed and restarted at once. It must distinguish the damage from a torn tail.
  */
 
-import type { Part, Stage } from './fault-controls.js';
+import type { FaultControls, Part } from './fault-controls.js';
 
 /** Maximum distance of the flipped bit from the end of what is certainly on disk, bytes. */
 const reachBytes = 3000;
@@ -12,30 +12,30 @@ const reachBytes = 3000;
 const triesMax = 20;
 
 /** Flips a bit near the end of a log and restarts the server. */
-export function* rotAndCrash(stage: Stage): Part<void> {
-  const { rng, nemesis } = stage;
-  const victim = yield* stage.writes(
+export function* rotAndCrash(controls: FaultControls): Part<void> {
+  const { rng, nemesis } = controls;
+  const victim = yield* controls.writes(
     2000,
     ({ id }) => !nemesis.lost.has(id) && nemesis.mayLose(id),
   );
-  const host = stage.hostOf(victim ?? undefined);
+  const host = controls.hostOf(victim ?? undefined);
   if (victim === null || host === null) return;
   // Not the copies of records, whose names sort after those of the log.
-  const segments = host.media.list('/data/log').filter((name) => /^0\d+\.wal$/.test(name));
+  const segments = host.contents.list('/data/log').filter((name) => /^0\d+\.wal$/.test(name));
   // The last segment with content. An empty, prepared one may follow.
   const name = segments
     .reverse()
-    .find((each) => (host.media.get(`/data/log/${each}`)?.provenEnd ?? 0) > 0);
-  const content = name === undefined ? undefined : host.media.get(`/data/log/${name}`);
+    .find((each) => (host.contents.get(`/data/log/${each}`)?.provenEnd ?? 0) > 0);
+  const content = name === undefined ? undefined : host.contents.get(`/data/log/${name}`);
   if (content === undefined) return;
   for (let tries = triesMax; tries > 0; tries--) {
     const position = content.provenEnd - 1 - rng.below(Math.min(reachBytes, content.provenEnd));
     if (content.bytes[position] === 0) continue;
     nemesis.lost.add(victim.id);
     host.diskFaults.add('rots');
-    stage.note(`a bit of ${name} of ${host.name} turns at ${position}`);
+    controls.note(`a bit of ${name} of ${host.name} turns at ${position}`);
     content.flip(position, rng.below(8));
-    stage.mark('damage before whole batches');
+    controls.mark('damage before whole batches');
     host.kill(rng.below(2) === 0);
     host.start();
     return;

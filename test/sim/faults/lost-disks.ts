@@ -37,7 +37,7 @@ export class LostDisks {
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
     this.#nemesis = nemesis;
-    this.#rng = world.chances.disks;
+    this.#rng = world.random.disks;
   }
 
   start(): void {
@@ -59,10 +59,12 @@ export class LostDisks {
 
   #lose(): void {
     const { hosts, scheduler, trace } = this.#world;
-    const members = hosts.filter(({ isUp, isHeld, shadow }) => isUp && !isHeld && shadow !== null);
+    const members = hosts.filter(
+      ({ isUp, isHeld, tracked }) => isUp && !isHeld && tracked !== null,
+    );
     const host = members[this.#rng.below(Math.max(1, members.length))];
     const millis = this.#rng.below(repairMillisMax);
-    const id = host?.shadow?.id;
+    const id = host?.tracked?.id;
     if (host === undefined || id === undefined || !this.#nemesis.mayLose(id)) return;
     this.#nemesis.lost.add(id);
     host.wipe();
@@ -85,14 +87,14 @@ export function witnessOf(world: World, lost: SimHost): string | null {
   const isAwake = ({ process }: SimHost): boolean =>
     process !== null && process.pausedUntilMillis <= since;
   const witness = hosts.find((host) => {
-    const { process, server, shadow, number } = host;
-    if (host === lost || process === null || shadow === null || process.bornMillis > since) {
+    const { process, server, tracked, number } = host;
+    if (host === lost || process === null || tracked === null || process.bornMillis > since) {
       return false;
     }
     const isReached =
       network.isFreeSince(number, lost.number, since) &&
       network.isFreeSince(lost.number, number, since);
-    const { links } = probeTopology(shadow.configuration, host.run.peerId);
+    const { links } = probeTopology(tracked.configuration, host.run.peerId);
     const misses = server?.replica?.status().members.some(({ name, peerId, addresses }) => {
       return name === lost.name && links.has(peerId) && addresses.includes(lost.address);
     });

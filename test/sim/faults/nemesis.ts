@@ -6,7 +6,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { MemberId } from '../../../src/raft/types.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { SimHost } from '../env/sim-host.js';
 import { dayMillis } from '../env/sim-process.js';
 import { type BlindClass, isBlind } from '../swarm.js';
@@ -38,7 +38,7 @@ export class Nemesis {
 
   constructor(world: World) {
     this.#world = world;
-    this.#rng = world.chances.faults;
+    this.#rng = world.random.faults;
     this.#kinds = [...world.swarm.faults].filter(isBlind);
   }
 
@@ -103,7 +103,7 @@ export class Nemesis {
         return this.#pause(host);
       case 'drift':
         host.process?.drift([0.5, 0.8, 1, 1.25, 2][rng.below(5)] as number);
-        this.#world.hands.changed();
+        this.#world.fastestClock.changed();
         return;
       case 'wallclock':
         host.stepWall((rng.below(3) - 1) * 2 * dayMillis + rng.below(1000));
@@ -142,7 +142,8 @@ export class Nemesis {
     const numbers = hosts.map(({ number }) => number);
     // Sometimes the clients are on one of the sides too.
     if (this.#rng.below(3) === 0) numbers.push(...clients.map(({ host }) => host));
-    const leader = hosts.find(({ shadow, isUp }) => isUp && shadow?.leads === true)?.number ?? null;
+    const leader =
+      hosts.find(({ tracked, isUp }) => isUp && tracked?.leads === true)?.number ?? null;
     trace.event(`network: ${kind}`);
     const mend = breakNetwork(kind, { network, rng: this.#rng, numbers, leader });
     if (mend === null) return;
@@ -201,10 +202,10 @@ export class Nemesis {
 
   #rot(host: SimHost): void {
     if (!this.#toleratesRot(host)) return;
-    const { media } = host;
-    const names = media.list('/data/log');
+    const { contents } = host;
+    const names = contents.list('/data/log');
     const name = names[this.#rng.below(Math.max(1, names.length))];
-    const content = name === undefined ? undefined : media.get(`/data/log/${name}`);
+    const content = name === undefined ? undefined : contents.get(`/data/log/${name}`);
     if (content === undefined || content.provenEnd === 0) return;
     this.mayRot(host);
     this.#world.hasRotted = true;
@@ -216,19 +217,19 @@ export class Nemesis {
   /** Whether this host's disk may be damaged now. If so, it counts as lost from now on. */
   mayRot(host: SimHost): boolean {
     if (!this.#toleratesRot(host)) return false;
-    this.lost.add((host.shadow as Shadow).id);
+    this.lost.add((host.tracked as TrackedMember).id);
     host.diskFaults.add('rots');
     return true;
   }
 
-  #toleratesRot({ shadow }: SimHost): boolean {
+  #toleratesRot({ tracked }: SimHost): boolean {
     // A pending removal may make the cluster smaller than it is now.
     const isShrinking = this.#world.scheduler.nowMillis < this.#removedUntilMillis;
-    return shadow !== null && this.mayLose(shadow.id) && !isShrinking;
+    return tracked !== null && this.mayLose(tracked.id) && !isShrinking;
   }
 
   #wipe(host: SimHost): void {
-    const id = host.shadow?.id;
+    const id = host.tracked?.id;
     if (id === undefined || !this.mayLose(id)) return;
     this.lost.add(id);
     this.#comeBack(host);
@@ -243,7 +244,7 @@ export class Nemesis {
     // A founding member that is already in the cluster may be the only one with the certificate.
     if (unplacedFoundingMembers(this.#world).length > 0) return false;
     const { votersWanted } = this.#world.swarm.policy;
-    for (const { configuration } of this.#world.checkers.shadows.values()) {
+    for (const { configuration } of this.#world.checkers.trackedMembers.values()) {
       const { members, voters, votersOutgoing } = configuration;
       const lost = members.filter((member) => this.lost.has(member.id)).length;
       for (const set of [voters, votersOutgoing]) {
@@ -278,8 +279,8 @@ export class Nemesis {
     const world = this.#world;
     const rng = this.#rng;
     if (rng.below(2) === 0 && this.hasSpace) return this.addServer(rng);
-    const shadows = [...world.checkers.shadows.values()];
-    const leader = shadows.find(({ leads }) => leads);
+    const trackedMembers = [...world.checkers.trackedMembers.values()];
+    const leader = trackedMembers.find(({ leads }) => leads);
     const members = leader?.configuration.members ?? [];
     const member = members[rng.below(Math.max(1, members.length))];
     const chosen = rng.below(4) === 0 ? leader?.id : member?.id;
@@ -300,7 +301,7 @@ export class Nemesis {
     const { hosts } = this.#world;
     const up = hosts.filter((host) => host.isUp);
     // Every third fault hits the leader, if there is one.
-    const leader = up.find(({ shadow }) => shadow?.leads === true);
+    const leader = up.find(({ tracked }) => tracked?.leads === true);
     if (leader !== undefined && this.#rng.below(3) === 0) return leader;
     return up[this.#rng.below(Math.max(1, up.length))] ?? null;
   }

@@ -4,21 +4,21 @@
  */
 
 import type { Entry } from '../../../src/raft/types.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { SimClient } from '../workloads/workload.js';
 
 /** An event. */
-export type Sight =
+export type Observation =
   /** A core output entries to be written. None of the effects has been executed yet. */
   | {
       readonly type: 'appends';
-      readonly shadow: Shadow;
+      readonly tracked: TrackedMember;
       readonly entries: readonly Entry[];
       /** Whether the member appends as leader. */
       readonly leads: boolean;
     }
   /** The oldest pending write of a member is on its disk. Nothing was sent about it yet. */
-  | { readonly type: 'written'; readonly shadow: Shadow }
-  | { readonly type: 'elected'; readonly shadow: Shadow }
+  | { readonly type: 'written'; readonly tracked: TrackedMember }
+  | { readonly type: 'elected'; readonly tracked: TrackedMember }
   /** A client sent a request. */
   | { readonly type: 'asked'; readonly client: SimClient };

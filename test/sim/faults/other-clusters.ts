@@ -27,7 +27,7 @@ export class UnknownPeers {
 
   constructor(world: World) {
     this.#world = world;
-    this.#rng = world.chances.unknownPeers;
+    this.#rng = world.random.unknownPeers;
   }
 
   /** An address of another cluster, for the clients of worlds that have one. */

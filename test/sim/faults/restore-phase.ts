@@ -82,7 +82,7 @@ export class RestoreAct {
   run(): void {
     const { swarm, clients, hosts, checkers, trace } = this.#world;
     if (!swarm.faults.has(restoreClass)) return;
-    const rng = this.#world.chances.restores;
+    const rng = this.#world.random.restores;
     for (const client of clients) client.die();
     // Bound to its cluster id: another cluster may use the address of a lost server.
     const client = this.#client('reader', clients[0]?.clusterId ?? null);
@@ -148,13 +148,13 @@ export class RestoreAct {
   /** Restores any earlier backup, several times: the same one, an older one, or one of a cluster
    * that was restored itself. Each cluster is used before the next one takes its addresses. */
   #restoreAgain(first: ForeignCluster, backup: MemoryBackup, operator: Client): void {
-    const { hosts, chances, marks } = this.#world;
+    const { hosts, random, marks } = this.#world;
     const backups = [backup];
     let [current, before] = [first, this.#numbersOf(operator)];
     for (let round = 0; round < restoresAgain; round++) {
       backups.push(new MemoryBackup(current.cluster));
-      this.#pass(chances.restores.between(1, 1000));
-      const from = backups[chances.restores.below(backups.length)] as MemoryBackup;
+      this.#pass(random.restores.between(1, 1000));
+      const from = backups[random.restores.below(backups.length)] as MemoryBackup;
       const name = `heir ${round}`;
       current = new ForeignCluster(this.#world, name, String(round).repeat(64), from);
       for (const { address, number } of hosts) current.listen(address, number);
@@ -218,9 +218,9 @@ export class RestoreAct {
   /** The backup of a server that has applied everything. */
   #backup(clusterId: string | null): MemoryBackup {
     const { hosts, checkers } = this.#world;
-    const isWhole = ({ isUp, shadow }: SimHost): boolean =>
-      isUp && shadow?.machineIndex === checkers.commits.commitMax;
-    const machine = (hosts.find(isWhole)?.shadow?.machine ?? null) as Machine | null;
+    const isWhole = ({ isUp, tracked }: SimHost): boolean =>
+      isUp && tracked?.machineIndex === checkers.commits.commitMax;
+    const machine = (hosts.find(isWhole)?.tracked?.machine ?? null) as Machine | null;
     if (machine === null) throw new Error('nobody has applied everything');
     const log = new Map<number, Entry>();
     // Every record is in an entry of its own.
@@ -234,12 +234,12 @@ export class RestoreAct {
   }
 
   #client(name: string, clusterId: string | null = null): Client {
-    const { network, hosts, chances } = this.#world;
+    const { network, hosts, random } = this.#world;
     const process = this.#world.newProcess(name);
     const targets = hosts.map(({ address }) => address);
     const settings = settleOptions({ targets, clusterId, timeoutMillis, preferLeader: false });
     const dialer = simDialer({ host: clientHost, process }, network, clientQueueBytesMax);
-    return new Client(new ClientCore(settings, { dialer, clock: process, rng: chances.restores }));
+    return new Client(new ClientCore(settings, { dialer, clock: process, rng: random.restores }));
   }
 
   /** A slow disk may still report a fault from before the quiet phase, which ends its server. The

@@ -5,7 +5,7 @@
  */
 
 import type { Rng } from '../../../src/base/rng.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { World } from '../world.js';
 
@@ -13,20 +13,20 @@ import type { World } from '../world.js';
 const crashMillisMax = 20;
 
 /** Injects faults of snapshots. */
-export class SnapshotStrikes {
+export class SnapshotFaults {
   readonly #world: World;
   readonly #rng: Rng;
   #isOver = false;
 
   constructor(world: World) {
     this.#world = world;
-    this.#rng = world.chances.snapshots;
+    this.#rng = world.random.snapshots;
   }
 
   start(): void {
     const { faults } = this.#world.swarm;
     const { checkers } = this.#world;
-    if (faults.has('snapshotcrash')) checkers.onFrozen = (shadow) => this.#frozen(shadow);
+    if (faults.has('snapshotcrash')) checkers.onFrozen = (tracked) => this.#frozen(tracked);
   }
 
   stop(): void {
@@ -34,13 +34,13 @@ export class SnapshotStrikes {
     this.#world.checkers.onFrozen = null;
   }
 
-  #frozen(shadow: Shadow): void {
+  #frozen(tracked: TrackedMember): void {
     if (this.#rng.below(4) > 0) return;
     const { scheduler } = this.#world;
     const after = this.#rng.below(2) * this.#rng.below(crashMillisMax);
     const power = this.#rng.below(2) === 0;
     scheduler.at(scheduler.nowMillis + after, null, () => {
-      const host = this.#world.hosts.find((one) => one.isUp && one.shadow === shadow);
+      const host = this.#world.hosts.find((one) => one.isUp && one.tracked === tracked);
       if (this.#isOver || host === undefined || host.isHeld) return;
       this.#world.marks.hit('crash after the state was frozen');
       host.kill(power);

@@ -28,7 +28,7 @@ export class StateFlips {
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
     this.#nemesis = nemesis;
-    this.#rng = world.chances.states;
+    this.#rng = world.random.states;
   }
 
   start(): void {
@@ -51,18 +51,18 @@ export class StateFlips {
   #flip(): void {
     const { hosts, checkers, trace } = this.#world;
     const host = hosts[this.#rng.below(hosts.length)];
-    const shadow = host?.isUp === true ? host.shadow : null;
-    const machine = (shadow?.machine ?? null) as Machine | null;
-    if (host === undefined || shadow === null || machine === null) return;
-    if (!this.#nemesis.mayLose(shadow.id)) return;
+    const tracked = host?.isUp === true ? host.tracked : null;
+    const machine = (tracked?.machine ?? null) as Machine | null;
+    if (host === undefined || tracked === null || machine === null) return;
+    if (!this.#nemesis.mayLose(tracked.id)) return;
     const [row] = machine.history();
     if (row === undefined) return;
-    this.#nemesis.lost.add(shadow.id);
+    this.#nemesis.lost.add(tracked.id);
     host.diskFaults.add('flips');
     checkers.machines.harm(machine);
     // An unfinished snapshot may contain the change or not.
-    const { frozenAt, doubtfulSnapshots } = shadow;
-    const names = host.media.list(snapshotFolder);
+    const { frozenAt, doubtfulSnapshots } = tracked;
+    const names = host.contents.list(snapshotFolder);
     if (!names.includes(snapshotName(frozenAt))) doubtfulSnapshots.add(frozenAt);
     for (const name of names) {
       if (name.endsWith(temporarySuffix)) doubtfulSnapshots.add(Number.parseInt(name, 10));

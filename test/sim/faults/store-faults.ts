@@ -27,7 +27,7 @@ export class StoreFaults {
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
     this.#nemesis = nemesis;
-    this.#rng = world.chances.stores;
+    this.#rng = world.random.stores;
   }
 
   start(): void {
@@ -43,7 +43,7 @@ export class StoreFaults {
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
       if (this.#isOver) return;
       const host = hosts[this.#rng.below(hosts.length)] as SimHost;
-      if (host.isUp && !host.isHeld && host.shadow !== null) {
+      if (host.isUp && !host.isHeld && host.tracked !== null) {
         if (this.#rng.below(3) > 0) this.#damagePage(host);
         else this.#damageStopped(host);
       }
@@ -52,7 +52,7 @@ export class StoreFaults {
   }
 
   #damagePage(host: SimHost): void {
-    const file = StoreFile.on(host.media);
+    const file = StoreFile.on(host.contents);
     if (file === null || !this.#nemesis.mayRot(host)) return;
     file.damagePage(this.#rng);
     this.#world.trace.event(
@@ -66,12 +66,12 @@ export class StoreFaults {
     const isLogComplete = swarm.laggardBytesMax === null;
     if (!isLogComplete && !this.#nemesis.mayRot(host)) return;
     host.kill(this.#rng.below(2) === 0);
-    const file = StoreFile.on(host.media);
+    const file = StoreFile.on(host.contents);
     const choice = this.#rng.below(3);
     trace.event(`${host.name}: its store ${['is unreadable', 'goes back', 'is gone'][choice]}`);
     if (choice === 0 && file !== null) file.isHeaderDamaged = true;
     else if (choice === 1) file?.rollBack();
-    else host.media.delete(storePath);
+    else host.contents.delete(storePath);
     if (isLogComplete) marks.hit('store lost beside a complete log');
     host.start();
   }

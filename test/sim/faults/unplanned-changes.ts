@@ -5,7 +5,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { MemberChange } from '../../../src/raft/types.js';
-import type { Shadow } from '../checkers/tracked-member.js';
+import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { World } from '../world.js';
 
 /** Higher than any reference that a member uses itself. */
@@ -17,7 +17,7 @@ type Change = Exclude<MemberChange, { readonly op: 'addLearner' }>;
 /** Requests the changes and does not wait for the outcome. @returns the request, for the trace. */
 export function changePastPlanner(
   { checkers }: World,
-  { id, name, configurationIndex: expected }: Shadow,
+  { id, name, configurationIndex: expected }: TrackedMember,
   changes: readonly Change[],
   rng: Rng,
 ): string {

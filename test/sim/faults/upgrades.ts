@@ -52,7 +52,7 @@ export class Upgrades {
 
   constructor(world: World) {
     this.#world = world;
-    this.#rng = world.chances.upgrades;
+    this.#rng = world.random.upgrades;
   }
 
   start(): void {

@@ -22,7 +22,7 @@ const restMillis = 38_000;
 /** The longest maximum age that clients set is 20 s. */
 const endMillis = restMillis + 26_000;
 
-function play(seed: number, servers: number): World {
+function simulate(seed: number, servers: number): World {
   const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
   const calm = calmSwarm(servers);
   const workload = { ...calm.workload, ruledStreams: 2, pauseMillis: 100 };
@@ -36,7 +36,7 @@ function play(seed: number, servers: number): World {
     world.runTo(settledMillis);
     let down: SimHost | null = null;
     for (let now = settledMillis; now < restMillis; now += leaderMillis) {
-      const leader = hosts.find(({ shadow, isUp }) => isUp && shadow?.leads === true) ?? null;
+      const leader = hosts.find(({ tracked, isUp }) => isUp && tracked?.leads === true) ?? null;
       leader?.stepWall(now % 2 === 0 ? 2 * dayMillis : -2 * dayMillis);
       world.runTo(now + leaderMillis / 2);
       leader?.kill(true);
@@ -61,7 +61,7 @@ test('records go by their age alone, and do go, though clocks jump by days', asy
   let trims = 0;
   const sizes = sample([1, 3], [1, 3, 3, 5]);
   for (const [at, servers] of sizes.entries()) {
-    const { marks } = await inMacroTask(() => play(at + 1, servers));
+    const { marks } = await inMacroTask(() => simulate(at + 1, servers));
     trims += marks.count('age alone trimmed a stream');
   }
   assert.ok(trims > sample(0, 10), `${trims}`);

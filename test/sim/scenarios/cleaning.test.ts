@@ -21,8 +21,8 @@ const segmentBytesMax = 16_384;
 const value = new Uint8Array(2000);
 const put = { op: 'put', tag: null, key: text('big'), value, lease: 0, prevKv: false } as const;
 
-function segmentsOf({ media }: SimHost): readonly string[] {
-  return media.list('/data/log').filter((name) => name.endsWith('.wal'));
+function segmentsOf({ contents }: SimHost): readonly string[] {
+  return contents.list('/data/log').filter((name) => name.endsWith('.wal'));
 }
 
 /** Calls `strike` soon after a server has begun a copy, a few times. @returns how often so far. */
@@ -44,7 +44,10 @@ function strikeCopies(world: World, rng: Rng, strike: (host: SimHost) => void): 
   return () => count;
 }
 
-function play(seed: number, strike: (host: SimHost, later: (then: () => void) => void) => void) {
+function simulate(
+  seed: number,
+  strike: (host: SimHost, later: (then: () => void) => void) => void,
+) {
   const options = { seed, seconds: 0, servers: 3, without: new Set<never>(), traceLines: 0 };
   const calm = calmSwarm(3);
   const sizes = { segmentBytesMax, laggardBytesMax: 8192, snapshotEntries: 10 };
@@ -56,7 +59,7 @@ function play(seed: number, strike: (host: SimHost, later: (then: () => void) =>
     const { hosts, scheduler } = world;
     const writer = new Writer(world);
     const isWhole = (): boolean =>
-      hosts.every(({ shadow }) => shadow?.configuration.voters.length === 3);
+      hosts.every(({ tracked }) => tracked?.configuration.voters.length === 3);
     writer.until(isWhole, 'the cluster never comes to be whole');
     const later = (then: () => void): void => {
       scheduler.at(scheduler.nowMillis + 700, null, then);
@@ -86,7 +89,7 @@ function play(seed: number, strike: (host: SimHost, later: (then: () => void) =>
 test('servers that lose power while they clean keep every record, in a few segments', async () => {
   for (let seed = 1; seed <= sample(1, 20); seed++) {
     await inMacroTask(() => {
-      play(seed, (host, later) => {
+      simulate(seed, (host, later) => {
         host.kill(true);
         later(() => {
           if (!host.isUp) host.start();
@@ -99,7 +102,7 @@ test('servers that lose power while they clean keep every record, in a few segme
 test('servers whose disks fill up while they clean keep every record', async () => {
   for (let seed = 1; seed <= sample(1, 20); seed++) {
     await inMacroTask(() => {
-      play(seed, (host, later) => {
+      simulate(seed, (host, later) => {
         host.diskFaults.add('full');
         host.habits.spaceBytes = 0;
         later(() => {

@@ -18,8 +18,8 @@ const distances = [5, 25, 110, 250, 500];
 
 const servers = 3;
 
-/** Runs `play` in a world without faults in which all servers vote. */
-function far(distanceMillis: number, seed: number, play: (world: World) => void): void {
+/** Runs `script` in a world without faults in which all servers vote. */
+function far(distanceMillis: number, seed: number, script: (world: World) => void): void {
   const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
   const calm = calmSwarm(servers);
   const network = { ...calm.network, latencyMillisMin: distanceMillis };
@@ -28,10 +28,10 @@ function far(distanceMillis: number, seed: number, play: (world: World) => void)
   try {
     world.populate();
     const areVoters = (): boolean =>
-      world.hosts.every(({ shadow }) => shadow?.configuration.voters.length === servers);
+      world.hosts.every(({ tracked }) => tracked?.configuration.voters.length === servers);
     world.runTo(60_000, areVoters);
     assert.ok(areVoters(), `${distanceMillis} ms, seed ${seed}: they do not come together`);
-    play(world);
+    script(world);
   } finally {
     watch(null);
   }

@@ -34,7 +34,7 @@ const mixes: readonly (readonly FaultClass[])[] = [
   ['power', 'partition', 'oneway', 'transfer', usersClass, zooKeeperClass, restoreClass],
 ];
 
-function play(seed: number): World {
+function simulate(seed: number): World {
   const calm = calmSwarm(servers);
   const world = new World(
     { seed, seconds, servers, without: new Set(), traceLines: 0 },
@@ -72,7 +72,7 @@ test('clients of etcd get what they are promised, while servers fail', async () 
   const isMissing = (): boolean => wanted.some((mark) => marks.count(mark) === 0);
   // Which world has a rare event changes with the code.
   for (let seed = 1; seed <= worlds || (isMissing() && seed <= worldsMax); seed++) {
-    const world = await inMacroTask(() => play(seed)).catch((error: Error) => {
+    const world = await inMacroTask(() => simulate(seed)).catch((error: Error) => {
       throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
     });
     marks.add(world.marks.entries());

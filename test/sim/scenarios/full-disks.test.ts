@@ -39,7 +39,7 @@ function alarmOf({ server }: SimHost): string | null {
   return server?.replica?.status().self.alarm ?? null;
 }
 
-interface Play {
+interface FaultScript {
   readonly servers: number;
   /** Number of small disks, and the size difference from one to the next, bytes. */
   readonly small: number;
@@ -50,7 +50,10 @@ interface Play {
   readonly isCopying?: boolean;
 }
 
-function play({ servers, small, step, late = 0, isCopying = false }: Play, seed: number): void {
+function simulate(
+  { servers, small, step, late = 0, isCopying = false }: FaultScript,
+  seed: number,
+): void {
   const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
   const calm = calmSwarm(servers);
   const sizes = { segmentBytesMax, laggardBytesMax: 8192, snapshotEntries: 50 };
@@ -63,7 +66,7 @@ function play({ servers, small, step, late = 0, isCopying = false }: Play, seed:
     const writer = new Writer(world);
     const voters = servers;
     const isWhole = (): boolean =>
-      hosts.every(({ shadow }) => shadow?.configuration.voters.length === voters);
+      hosts.every(({ tracked }) => tracked?.configuration.voters.length === voters);
     writer.until(isWhole, 'the cluster never comes to be whole');
     // The first reserve is created a few seconds after the start.
     writer.pass(8000);
@@ -96,7 +99,7 @@ function play({ servers, small, step, late = 0, isCopying = false }: Play, seed:
   }
 }
 
-const plays: readonly [string, Play][] = [
+const scripts: readonly [string, FaultScript][] = [
   ['an only server', { servers: 1, small: 1, step: 0 }],
   ['three of three', { servers: 3, small: 3, step: 0 }],
   ['three of three, one after the other', { servers: 3, small: 3, step: 6000, late: 1 }],
@@ -105,9 +108,9 @@ const plays: readonly [string, Play][] = [
   ['three of five', { servers: 5, small: 3, step: 1500, late: 2 }],
 ];
 
-for (const [name, what] of plays) {
+for (const [name, what] of scripts) {
   test(`a trim gives space to ${name} whose disks are full`, async () => {
-    for (let seed = 1; seed <= sample(1, 3); seed++) await inMacroTask(() => play(what, seed));
+    for (let seed = 1; seed <= sample(1, 3); seed++) await inMacroTask(() => simulate(what, seed));
   });
 }
 

@@ -24,7 +24,7 @@ import { calmSwarm } from './many-servers.js';
 const outageMillis = 15_000;
 
 /** A cluster whose members all vote. */
-class Stage extends Writer {
+class Scenario extends Writer {
   readonly world: World;
 
   constructor(world: World) {
@@ -34,14 +34,14 @@ class Stage extends Writer {
     for (const client of world.clients) client.rest();
     world.etcd.stop();
     const { hosts } = world;
-    const votes = ({ shadow }: SimHost) => shadow?.configuration.voters.length === hosts.length;
+    const votes = ({ tracked }: SimHost) => tracked?.configuration.voters.length === hosts.length;
     this.until(() => hosts.every(votes), 'not all members vote');
   }
 
   /** Waits until a server leads and has committed all its entries. */
   leader(): SimHost {
-    const leads = ({ isUp, shadow }: SimHost): boolean =>
-      isUp && shadow?.leads === true && shadow.commit === shadow.memory.lastIndex;
+    const leads = ({ isUp, tracked }: SimHost): boolean =>
+      isUp && tracked?.leads === true && tracked.commit === tracked.memory.lastIndex;
     this.until(() => this.world.hosts.some(leads), 'there is no leader');
     return this.world.hosts.find(leads) as SimHost;
   }
@@ -65,7 +65,7 @@ class Stage extends Writer {
   }
 }
 
-async function play(servers: number, script: (stage: Stage) => void): Promise<void> {
+async function simulate(servers: number, script: (scenario: Scenario) => void): Promise<void> {
   for (let seed = 1; seed <= sample(1, 5); seed++) {
     await inMacroTask(() => {
       const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
@@ -74,7 +74,7 @@ async function play(servers: number, script: (stage: Stage) => void): Promise<vo
       world.checkers.outages.tolerance = { leaderlessMillis: 0, stallMillis: 800 };
       watch(world.checkers);
       try {
-        script(new Stage(world));
+        script(new Scenario(world));
       } finally {
         watch(null);
       }
@@ -83,7 +83,7 @@ async function play(servers: number, script: (stage: Stage) => void): Promise<vo
 }
 
 /** Begins an outage. @returns a function that ends it. */
-type Outage = (stage: Stage) => () => void;
+type Outage = (scenario: Scenario) => () => void;
 
 function kill(hosts: readonly SimHost[]): () => void {
   for (const host of hosts) host.kill(true);
@@ -92,7 +92,7 @@ function kill(hosts: readonly SimHost[]): () => void {
   };
 }
 
-function separate({ world: { hosts, network } }: Stage): () => void {
+function separate({ world: { hosts, network } }: Scenario): () => void {
   for (const from of hosts) {
     for (const to of hosts) if (from !== to) network.block(from.number, to.number);
   }
@@ -100,8 +100,9 @@ function separate({ world: { hosts, network } }: Stage): () => void {
 }
 
 const outages: Record<string, Outage> = {
-  'only a follower survives': (stage) => kill([stage.leader(), ...stage.followers().slice(1)]),
-  'only the leader survives': (stage) => kill(stage.followers()),
+  'only a follower survives': (scenario) =>
+    kill([scenario.leader(), ...scenario.followers().slice(1)]),
+  'only the leader survives': (scenario) => kill(scenario.followers()),
   'all servers restart': ({ world }) => kill(world.hosts),
   'no server reaches another': separate,
   'all disks hang': ({ world }) => {
@@ -110,16 +111,16 @@ const outages: Record<string, Outage> = {
       for (const { habits } of world.hosts) Object.assign(habits, world.swarm.disk);
     };
   },
-  'all disks are full': (stage) => {
-    const { hosts, swarm } = stage.world;
+  'all disks are full': (scenario) => {
+    const { hosts, swarm } = scenario.world;
     for (const host of hosts) {
       host.diskFaults.add('full');
       host.habits.spaceBytes = 0;
     }
     const records = [new Uint8Array(swarm.segmentBytesMax / 16)];
-    const leader = stage.leader();
+    const leader = scenario.leader();
     const append: Command = { op: 'append', tag: null, stream: 'much', records };
-    stage.until(() => !stage.ask(leader, append).ok, 'the disks take everything');
+    scenario.until(() => !scenario.ask(leader, append).ok, 'the disks take everything');
     return () => {
       for (const { habits } of hosts) habits.spaceBytes = Number.POSITIVE_INFINITY;
     };
@@ -129,67 +130,70 @@ const outages: Record<string, Outage> = {
 for (const [name, begin] of Object.entries(outages)) {
   test(`an outage does not count against leases: ${name}`, async () => {
     const [ofSlowOwner, ofDeadOwner] = [1, 2];
-    await play(3, (stage) => {
-      stage.grant(ofSlowOwner, 6000);
-      stage.grant(ofDeadOwner, 12_000);
-      stage.pass(4000);
-      const end = begin(stage);
-      stage.pass(outageMillis);
+    await simulate(3, (scenario) => {
+      scenario.grant(ofSlowOwner, 6000);
+      scenario.grant(ofDeadOwner, 12_000);
+      scenario.pass(4000);
+      const end = begin(scenario);
+      scenario.pass(outageMillis);
       end();
-      stage.until(() => stage.write({ op: 'renewLeases', leases: [] }), 'nothing is committed');
-      stage.pass(4000);
-      assert.ok(stage.has(ofSlowOwner), 'an owner with 2 s left has no time to reconnect');
-      stage.pass(2500);
-      assert.ok(stage.has(ofDeadOwner), 'a lease with 8 s left has ended after 6.5 s');
-      stage.pass(2500);
-      assert.not.ok(stage.has(ofDeadOwner), 'a lease with 8 s left lasts for more than 9 s');
+      scenario.until(
+        () => scenario.write({ op: 'renewLeases', leases: [] }),
+        'nothing is committed',
+      );
+      scenario.pass(4000);
+      assert.ok(scenario.has(ofSlowOwner), 'an owner with 2 s left has no time to reconnect');
+      scenario.pass(2500);
+      assert.ok(scenario.has(ofDeadOwner), 'a lease with 8 s left has ended after 6.5 s');
+      scenario.pass(2500);
+      assert.not.ok(scenario.has(ofDeadOwner), 'a lease with 8 s left lasts for more than 9 s');
     });
   });
 }
 
 test('uptime, by which records age and delays pass, goes on during an outage', async () => {
-  await play(3, (stage) => {
-    const { model } = stage.world.checkers;
-    stage.grant(1, 60_000);
-    stage.pass(2000);
+  await simulate(3, (scenario) => {
+    const { model } = scenario.world.checkers;
+    scenario.grant(1, 60_000);
+    scenario.pass(2000);
     const before = model.leases.uptimeMillis;
-    const end = separate(stage);
-    stage.pass(outageMillis);
+    const end = separate(scenario);
+    scenario.pass(outageMillis);
     end();
-    stage.leader();
-    stage.pass(500);
+    scenario.leader();
+    scenario.pass(500);
     assert.ok(model.leases.uptimeMillis - before > outageMillis);
   });
 });
 
 test("a lease that etcd's Lock has granted lasts for as long as its client waits", async () => {
-  await play(1, (stage) => {
-    const { world } = stage;
+  await simulate(1, (scenario) => {
+    const { world } = scenario;
     const host = world.clients[0]?.host as number;
     const client = new EtcdClient(world, 'e1', host, new HeaderChecker());
     const name = utf8Bytes('door');
     let holders = 0;
     const plan = { waitsForEver: true, done: () => holders++ };
     // The server's own leases have 60 s.
-    stage.grant(1, 70_000);
+    scenario.grant(1, 70_000);
     client.call(rpcs.lock, { name, lease: 1 }, plan);
-    stage.until(() => holders === 1, 'the lock is not free');
+    scenario.until(() => holders === 1, 'the lock is not free');
     client.call(rpcs.lock, { name }, plan);
-    stage.until(() => holders === 2, 'the lock is not passed on', 72_000);
-    stage.until(() => world.checkers.model.leases.leases.size === 0, 'it stays', 61_000);
+    scenario.until(() => holders === 2, 'the lock is not passed on', 72_000);
+    scenario.until(() => world.checkers.model.leases.leases.size === 0, 'it stays', 61_000);
   });
 });
 
 for (const servers of [1, 3]) {
   test(`${servers} servers: a lease ends although each leader is killed after 300 ms`, async () => {
     const [ttlMillis, leaderMillis] = [2000, 300];
-    await play(servers, (stage) => {
-      stage.grant(1, ttlMillis);
+    await simulate(servers, (scenario) => {
+      scenario.grant(1, ttlMillis);
       // Each leader counts half of its time, and the lease is extended once.
-      for (let ledMillis = 0; stage.has(1); ledMillis += leaderMillis) {
+      for (let ledMillis = 0; scenario.has(1); ledMillis += leaderMillis) {
         assert.ok(ledMillis <= 2 * 2 * ttlMillis, `it is still there after ${ledMillis} ms`);
-        const leader = stage.leader();
-        stage.pass(leaderMillis);
+        const leader = scenario.leader();
+        scenario.pass(leaderMillis);
         kill([leader])();
       }
     });

@@ -22,7 +22,7 @@ const leaderMillis = 1500;
 const settledMillis = 8000;
 const endMillis = 38_000;
 
-function play(seed: number): World {
+function simulate(seed: number): World {
   const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
   const calm = calmSwarm(servers);
   const workload = { ...calm.workload, hasLeases: true, pauseMillis: 100 };
@@ -35,7 +35,7 @@ function play(seed: number): World {
     world.runTo(settledMillis);
     let down: SimHost | null = null;
     for (let now = settledMillis; now < endMillis; now += leaderMillis) {
-      const leader = hosts.find(({ shadow, isUp }) => isUp && shadow?.leads === true) ?? null;
+      const leader = hosts.find(({ tracked, isUp }) => isUp && tracked?.leads === true) ?? null;
       leader?.kill(true);
       down?.start();
       down = leader;
@@ -52,7 +52,7 @@ test('no lease ends late, though three leaders and more are lost within its life
   let overThree = 0;
   const seeds = sample(1, 3);
   for (let seed = 1; seed <= seeds; seed++) {
-    const { checkers, swarm, marks } = await inMacroTask(() => play(seed));
+    const { checkers, swarm, marks } = await inMacroTask(() => simulate(seed));
     const electionMillis = swarm.raft.electionTicksMax * swarm.tickMillis;
     const late = checkers.leases.lateMillisMax;
     assert.ok(late <= 2 * electionMillis + 1000, `seed ${seed}: ${Math.round(late)} ms late`);

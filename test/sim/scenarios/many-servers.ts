@@ -87,9 +87,9 @@ class Scale {
 
   #isWhole(voters: number): boolean {
     const { hosts } = this.#world;
-    return hosts.every(({ shadow, server }) => {
-      if (shadow === null || server?.replica === null) return false;
-      const { configuration, configurationIndex, commit } = shadow;
+    return hosts.every(({ tracked, server }) => {
+      if (tracked === null || server?.replica === null) return false;
+      const { configuration, configurationIndex, commit } = tracked;
       const { members, votersOutgoing } = configuration;
       if (members.length !== hosts.length || configuration.voters.length !== voters) return false;
       return votersOutgoing.length === 0 && commit >= configurationIndex;
@@ -118,9 +118,9 @@ class Scale {
 
   /** Cuts the power of a server, and starts it again when all others have noticed. */
   #death(): number {
-    const { hosts, chances } = this.#world;
-    const candidates = hosts.filter(({ shadow }) => shadow?.leads === false);
-    const victim = candidates[chances.faults.below(candidates.length)] as SimHost;
+    const { hosts, random } = this.#world;
+    const candidates = hosts.filter(({ tracked }) => tracked?.leads === false);
+    const victim = candidates[random.faults.below(candidates.length)] as SimHost;
     const { peerId } = victim.run;
     const others = hosts.filter((host) => host !== victim);
     const areSaying = (health: string) => (): boolean =>
@@ -142,19 +142,19 @@ class Scale {
     let admitted: { readonly index: Index; readonly atMillis: number } | null = null;
     const host = world.addHost([world.addresses()[0] as string]);
     const { peerId } = host.run;
-    checkers.onSight = (sight) => {
-      if (admitted !== null || sight.type !== 'appends' || !sight.leads) return;
-      const entry = sight.entries.find(({ configuration }) => {
+    checkers.onObservation = (observation) => {
+      if (admitted !== null || observation.type !== 'appends' || !observation.leads) return;
+      const entry = observation.entries.find(({ configuration }) => {
         return configuration?.members.some((member) => member.peerId === peerId) === true;
       });
       if (entry !== undefined) admitted = { index: entry.index, atMillis: this.#now };
     };
     host.start();
     this.#until(() => admitted !== null, 'the joining server is not admitted');
-    checkers.onSight = null;
+    checkers.onObservation = null;
     const { index, atMillis } = admitted as unknown as { index: Index; atMillis: number };
     const others = hosts.filter((other) => other !== host);
-    this.#until(() => others.every(({ shadow }) => (shadow?.commit ?? 0) >= index), 'not to all');
+    this.#until(() => others.every(({ tracked }) => (tracked?.commit ?? 0) >= index), 'not to all');
     const changeMillis = this.#now - atMillis;
     const isKnown = (): boolean =>
       others.every((other) => memberAt(other, peerId)?.addresses.includes(host.address) === true);

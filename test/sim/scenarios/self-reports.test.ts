@@ -17,7 +17,7 @@ import { calmSwarm } from './many-servers.js';
 const patienceMillis = 60_000;
 
 /** Four servers without faults: three voters and a standby. A client writes once a second. */
-class Stage {
+class Scenario {
   readonly world: World;
 
   constructor(seed: number) {
@@ -61,11 +61,11 @@ function statusOf({ server }: SimHost): ClusterStatus | undefined {
 }
 
 /** Runs `work` in a macro-task, where the scheduler can drain promises, with all checkers. */
-function stageTest(name: string, work: (stage: Stage) => void): void {
+function stageTest(name: string, work: (scenario: Scenario) => void): void {
   test(name, () =>
     inMacroTask(() => {
       try {
-        work(new Stage(7));
+        work(new Scenario(7));
       } finally {
         watch(null);
       }
@@ -78,60 +78,65 @@ function standbys({ members }: ClusterStatus): readonly string[] {
   return members.filter(({ role }) => role === 'standby').map(({ name }) => name);
 }
 
-stageTest('every server knows who is a standby; while there is no leader, nobody does', (stage) => {
-  const leads = (host: SimHost): boolean => statusOf(host)?.self.role === 'leader';
-  const leader = (): SimHost | undefined => stage.up.find(leads);
-  const hasOne = (): boolean => stage.seesAll((status) => standbys(status).length === 1);
-  const reported = (): SimHost[] =>
-    stage.up.filter((host) => {
-      const status = statusOf(host);
-      return status !== undefined && standbys(status).length === 1;
-    });
-  stage.until(() => reported().some(leads), 'known to the leader');
-  // The leader checks once a second and then publishes.
-  assert.ok(stage.until(hasOne, 'known to all') <= 1500);
-  const names = new Set(stage.up.map((host) => standbys(statusOf(host) as ClusterStatus).join()));
-  assert.is(names.size, 1);
-  const old = leader();
-  assert.ok(old !== undefined);
-  const voter = stage.up.find((host) => statusOf(host)?.self.role === 'follower');
-  assert.ok(voter !== undefined);
-  // With a majority left, the next leader could come before all miss the old one.
-  old.kill(true);
-  voter.kill(true);
-  const isLeaderless = (): boolean => stage.seesAll(({ leader: next }) => next === null);
-  stage.until(isLeaderless, 'without a leader');
-  assert.equal(reported(), []);
-  voter.start();
-  stage.until(() => leader() !== undefined, 'another leader');
-  stage.until(hasOne, 'known to all again');
-});
+stageTest(
+  'every server knows who is a standby; while there is no leader, nobody does',
+  (scenario) => {
+    const leads = (host: SimHost): boolean => statusOf(host)?.self.role === 'leader';
+    const leader = (): SimHost | undefined => scenario.up.find(leads);
+    const hasOne = (): boolean => scenario.seesAll((status) => standbys(status).length === 1);
+    const reported = (): SimHost[] =>
+      scenario.up.filter((host) => {
+        const status = statusOf(host);
+        return status !== undefined && standbys(status).length === 1;
+      });
+    scenario.until(() => reported().some(leads), 'known to the leader');
+    // The leader checks once a second and then publishes.
+    assert.ok(scenario.until(hasOne, 'known to all') <= 1500);
+    const names = new Set(
+      scenario.up.map((host) => standbys(statusOf(host) as ClusterStatus).join()),
+    );
+    assert.is(names.size, 1);
+    const old = leader();
+    assert.ok(old !== undefined);
+    const voter = scenario.up.find((host) => statusOf(host)?.self.role === 'follower');
+    assert.ok(voter !== undefined);
+    // With a majority left, the next leader could come before all miss the old one.
+    old.kill(true);
+    voter.kill(true);
+    const isLeaderless = (): boolean => scenario.seesAll(({ leader: next }) => next === null);
+    scenario.until(isLeaderless, 'without a leader');
+    assert.equal(reported(), []);
+    voter.start();
+    scenario.until(() => leader() !== undefined, 'another leader');
+    scenario.until(hasOne, 'known to all again');
+  },
+);
 
-stageTest('a slow disk is known to all, and that it is well again', (stage) => {
-  const [victim] = stage.up.filter((host) => statusOf(host)?.self.role === 'follower');
+stageTest('a slow disk is known to all, and that it is well again', (scenario) => {
+  const [victim] = scenario.up.filter((host) => statusOf(host)?.self.role === 'follower');
   assert.ok(victim !== undefined);
   const isReported = (word: string) => (): boolean =>
-    stage.seesAll(({ members }) =>
+    scenario.seesAll(({ members }) =>
       members.every(({ peerId, disk }) => disk === (peerId === victim.run.peerId ? word : 'well')),
     );
-  stage.until(isReported('well'), 'all well');
+  scenario.until(isReported('well'), 'all well');
   victim.habits.syncMillisMin = 300;
-  assert.ok(stage.until(isReported('slow'), 'slow to all') < 10_000);
+  assert.ok(scenario.until(isReported('slow'), 'slow to all') < 10_000);
   victim.habits.syncMillisMin = 0.5;
-  assert.ok(stage.until(isReported('well'), 'well again to all') < 15_000);
+  assert.ok(scenario.until(isReported('well'), 'well again to all') < 15_000);
 });
 
-stageTest('who slept, also with a write under way, has no slow disk', (stage) => {
+stageTest('who slept, also with a write under way, has no slow disk', (scenario) => {
   const isWell = (): boolean =>
-    stage.seesAll(({ members }) => members.every(({ disk }) => disk === 'well'));
-  for (const host of stage.up) {
+    scenario.seesAll(({ members }) => members.every(({ disk }) => disk === 'well'));
+  for (const host of scenario.up) {
     host.habits.syncMillisMin = 40;
     for (let i = 0; i < 5; i++) {
-      stage.pass(170);
+      scenario.pass(170);
       host.process?.pause(5000);
-      stage.pass(5000);
+      scenario.pass(5000);
       for (let looks = 0; looks < 15; looks++) {
-        stage.pass(100);
+        scenario.pass(100);
         assert.ok(isWell(), host.name);
       }
     }

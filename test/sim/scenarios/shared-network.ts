@@ -24,14 +24,14 @@ const quietMillis = 40_000;
 const lookMillis = 250;
 
 /** The result of a run. */
-export interface StreetResult {
+export interface SharedNetworkResult {
   readonly people: number;
   /** Number of servers that rejoined their cluster after losing their disk. */
   readonly rejoined: number;
 }
 
 /** The network with all people's servers. */
-class Street {
+class SharedNetwork {
   readonly #local: LocalNetwork;
   /** The servers of each person. */
   readonly #people: readonly (readonly UncheckedServer[])[];
@@ -55,7 +55,7 @@ class Street {
     });
   }
 
-  run(): StreetResult {
+  run(): SharedNetworkResult {
     const all = this.#people.flat();
     for (const server of all) this.#local.soon(6000, () => server.start());
     for (const servers of this.#people) this.#later(servers);
@@ -132,7 +132,7 @@ function demandThreeVoters({ address, status }: UncheckedServer): void {
   });
 }
 
-/** Runs one street. @throws Error with the violation and the last events. */
-export function runStreet(seed: number): StreetResult {
-  return onLocalNetwork(seed, (local) => new Street(local).run());
+/** Runs one network. @throws Error with the violation and the last events. */
+export function runSharedNetwork(seed: number): SharedNetworkResult {
+  return onLocalNetwork(seed, (local) => new SharedNetwork(local).run());
 }

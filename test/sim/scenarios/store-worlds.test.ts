@@ -26,7 +26,7 @@ const mixes: readonly (readonly FaultClass[])[] = [
   ['power', 'diskfail', zooKeeperClass],
 ];
 
-function play(seed: number): World {
+function simulate(seed: number): World {
   const calm = calmSwarm(servers);
   const work = { hasBulkWork: true, hasLeases: true, hasWatches: true, ruledStreams: 1 };
   const world = new World(
@@ -54,7 +54,7 @@ function play(seed: number): World {
 test('no answer is wrong and every member recovers, whatever happens to the stores', async () => {
   const marks = new Marks();
   for (let seed = 1; seed <= worlds; seed++) {
-    const world = await inMacroTask(() => play(seed)).catch((error: Error) => {
+    const world = await inMacroTask(() => simulate(seed)).catch((error: Error) => {
       throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
     });
     marks.add(world.marks.entries());

@@ -23,7 +23,7 @@ const mixes: readonly (readonly FaultClass[])[] = [
   ['power', 'partition', 'oneway', 'pause'],
 ];
 
-async function play(
+async function simulate(
   seed: number,
   faults: readonly FaultClass[],
   direct: (world: World) => void = () => {},
@@ -51,7 +51,7 @@ async function play(
 test('clients of ZooKeeper get what they are promised, while servers fail', async () => {
   const marks = new Marks();
   for (let seed = 1; seed <= sample(4, 100); seed++) {
-    marks.add((await play(seed, mixes[seed % mixes.length] ?? [])).entries());
+    marks.add((await simulate(seed, mixes[seed % mixes.length] ?? [])).entries());
   }
   const wanted = [
     'zookeeper session lost',
@@ -64,14 +64,14 @@ test('clients of ZooKeeper get what they are promised, while servers fail', asyn
 });
 
 test('without faults, only a silent client loses its connection or its session', async () => {
-  const marks = await play(1, []);
+  const marks = await simulate(1, []);
   assert.ok(marks.count('zookeeper session ended') > 0);
   assert.is(marks.count('zookeeper session lost'), 0);
   assert.is(marks.count('zookeeper connection lost'), 0);
 });
 
 test('a server that is cut off stops answering before its sessions expire', async () => {
-  const marks = await play(1, [], ({ scheduler, network, hosts }) => {
+  const marks = await simulate(1, [], ({ scheduler, network, hosts }) => {
     for (let turn = 0; turn < 6; turn++) {
       scheduler.at(2000 + turn * 3500, null, () => {
         const alone = hosts[turn % servers]?.number ?? 0;

@@ -68,7 +68,7 @@ export class EtcdClient {
   constructor(world: World, name: string, host: number, headers: HeaderChecker) {
     this.world = world;
     this.process = world.newProcess(name);
-    this.rng = new Rng(world.chances.etcd.uint32());
+    this.rng = new Rng(world.random.etcd.uint32());
     this.host = host;
     this.#headers = headers;
   }

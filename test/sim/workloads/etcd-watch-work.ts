@@ -1,7 +1,8 @@
 /**
  * The watches of an etcd client. Like Go's `clientv3`, it has them on one stream, creates one at a
  * time, and resumes each behind the revision in its last header. So a header that promises too much
- * shows as a gap, and one that goes back as a repeat (watch-checker.ts). Sometimes it stops reading.
+ * shows as a gap, and one that goes back as a repeat (watch-checker.ts). Sometimes it stops
+ * reading.
  *
  * After the end of all faults, each watch must learn the newest revision by a progress request.
  * Kubernetes' caches depend on that.

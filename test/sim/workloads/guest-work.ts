@@ -55,7 +55,7 @@ export class GuestWork {
   constructor(world: World, host: number) {
     this.#world = world;
     this.#host = host;
-    this.#rng = new Rng(world.chances.etcd.uint32());
+    this.#rng = new Rng(world.random.etcd.uint32());
     this.#processes = [world.newProcess('operator 2'), world.newProcess(`${guest} 2`)];
   }
 

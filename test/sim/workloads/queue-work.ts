@@ -10,7 +10,7 @@ import { Rng } from '../../../src/base/rng.js';
 import { Client } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
 import { settleOptions } from '../../../src/client/options.js';
-import { QueueJudge } from '../checkers/delivery-checker.js';
+import { DeliveryChecker } from '../checkers/delivery-checker.js';
 import { simDialer } from '../env/sim-dialer.js';
 import { jobsClass } from '../swarm.js';
 import type { World } from '../world.js';
@@ -37,7 +37,7 @@ const strandedMillis = 15_000;
 export class QueueWork {
   readonly #world: World;
   readonly #rng: Rng;
-  readonly #judge: QueueJudge;
+  readonly #checker: DeliveryChecker;
   readonly #lives = new Map<Program, Life>();
   #groups: readonly string[] = [];
   #phase: 'faults' | 'rest' | 'over' = 'faults';
@@ -45,8 +45,8 @@ export class QueueWork {
 
   constructor(world: World) {
     this.#world = world;
-    this.#rng = world.chances.queues;
-    this.#judge = new QueueJudge(world);
+    this.#rng = world.random.queues;
+    this.#checker = new DeliveryChecker(world);
   }
 
   start(): void {
@@ -73,7 +73,7 @@ export class QueueWork {
   finish(): void {
     this.#phase = 'over';
     for (const life of this.#lives.values()) this.#kill(life);
-    for (const group of this.#groups) this.#judge.finish(group);
+    for (const group of this.#groups) this.#checker.finish(group);
   }
 
   /** The programs are bound to the cluster of the clients, so they wait until there is one. */
@@ -87,7 +87,7 @@ export class QueueWork {
     const deleteAcknowledged = rng.below(2) === 0;
     this.#run(new QueueProducer(world));
     for (const group of workers) {
-      this.#run(new QueueWorker(world, this.#judge, { group, deleteAcknowledged }));
+      this.#run(new QueueWorker(world, this.#checker, { group, deleteAcknowledged }));
     }
     this.#run(new QueueReader(world));
     this.#strikeLater();

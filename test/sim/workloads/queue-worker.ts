@@ -7,12 +7,12 @@
 import { QuorateError } from '../../../src/base/errors.js';
 import type { Job } from '../../../src/client/types/group-shapes.js';
 import {
+  type DeliveryChecker,
   deadPrefix,
   deliveriesMax,
   doneStream,
   type Handling,
   jobStream,
-  type QueueJudge,
 } from '../checkers/delivery-checker.js';
 import { demand } from '../checkers/violation.js';
 import type { World } from '../world.js';
@@ -36,15 +36,15 @@ export interface WorkerPlan {
 /** A consumer of the queue. */
 export class QueueWorker implements Program {
   readonly #world: World;
-  readonly #judge: QueueJudge;
+  readonly #checker: DeliveryChecker;
   readonly #plan: WorkerPlan;
   #life: Life | null = null;
   /** Stops the current call of `consume`; null: there is none. */
   #stop: AbortController | null = null;
 
-  constructor(world: World, judge: QueueJudge, plan: WorkerPlan) {
+  constructor(world: World, checker: DeliveryChecker, plan: WorkerPlan) {
     this.#world = world;
-    this.#judge = judge;
+    this.#checker = checker;
     this.#plan = plan;
   }
 
@@ -106,7 +106,7 @@ export class QueueWorker implements Program {
     const handling = { group, job, process, isOver: false, hasSucceeded: false };
     const { checkers, trace } = this.#world;
     trace.event(`${process.name}: handles record ${job.seq}`, `delivery ${job.deliveries}`);
-    checkers.check(() => this.#judge.began(handling));
+    checkers.check(() => this.#checker.began(handling));
     try {
       if (!life.isResting()) await this.#work(life, handling);
       handling.hasSucceeded ||= !handling.isOver;
@@ -131,7 +131,7 @@ export class QueueWorker implements Program {
     if (kind === 1) return job.retry({ delayMillis: rng.below(2) * rng.below(2000) });
     handling.hasSucceeded = true;
     await (kind === 2 ? job.ack() : this.#ackWithActions(handling));
-    this.#world.checkers.check(() => this.#judge.acknowledged(handling));
+    this.#world.checkers.check(() => this.#checker.acknowledged(handling));
   }
 
   #ackWithActions({ group, job }: Handling): Promise<void> {

@@ -8,7 +8,7 @@ import { Rng } from '../../../src/base/rng.js';
 import { type Answer, type Session, ZkClient } from '../../zookeeper/zk-client.js';
 import type { Request } from '../../zookeeper/zk-codec.js';
 import { demand } from '../checkers/violation.js';
-import { ZooKeeperJudge } from '../checkers/zookeeper-checker.js';
+import { ZooKeeperChecker } from '../checkers/zookeeper-checker.js';
 import type { SimProcess } from '../env/sim-process.js';
 import { SimSocket } from '../env/sim-socket.js';
 import type { World } from '../world.js';
@@ -34,7 +34,7 @@ export class ZooKeeperClient {
   #link: ZkClient | null = null;
   #isDialling = false;
   #session: Session | null = null;
-  #judge: ZooKeeperJudge | null = null;
+  #checker: ZooKeeperChecker | null = null;
   #mood: (typeof moods)[number] = 'mixed';
   #moodEndsAt = 0;
   /** Whether its session has ever been without requests for long. */
@@ -51,7 +51,7 @@ export class ZooKeeperClient {
     this.#world = world;
     this.process = world.newProcess(name);
     this.#host = host;
-    this.#rng = new Rng(world.chances.zookeeper.uint32());
+    this.#rng = new Rng(world.random.zookeeper.uint32());
     this.#stepLater();
   }
 
@@ -145,7 +145,7 @@ export class ZooKeeperClient {
   }
 
   #send(request: Request, succeeded?: (answer: Answer) => void): void {
-    const check = (this.#judge as ZooKeeperJudge).asked(request);
+    const check = (this.#checker as ZooKeeperChecker).asked(request);
     if (this.#link === null) return;
     this.#open += 1;
     this.#link.send(request, (answer) => {
@@ -166,13 +166,13 @@ export class ZooKeeperClient {
       this.#isDialling = false;
       if (end === null) return;
       trace.event(`${process.name} connects to ${address}`);
-      const own = { session: this.#session, lastZxid: this.#judge?.lastZxid ?? 0 };
+      const own = { session: this.#session, lastZxid: this.#checker?.lastZxid ?? 0 };
       const timeoutMillis = this.#pick(timeouts);
       const link = new ZkClient(new SimSocket(end, network), { ...own, timeoutMillis });
       this.#link = link;
       this.#expectsClose = false;
       this.#heardAt = process.monotonicMillis();
-      link.onEvent = (event) => this.#world.checkers.check(() => this.#judge?.event(event));
+      link.onEvent = (event) => this.#world.checkers.check(() => this.#checker?.event(event));
       link.onSession = (session) => {
         if (session !== null) this.#world.checkers.check(() => this.#connected(link, session));
       };
@@ -192,21 +192,21 @@ export class ZooKeeperClient {
       demand(!znodes.sessions.has(id), () => `${name} is told that live session ${id} has expired`);
       marks.hit(this.#wasSilent ? 'zookeeper session ended' : 'zookeeper session lost');
       this.#session = null;
-      this.#judge = null;
+      this.#checker = null;
       this.#expectsClose = true;
       return link.close();
     }
     demand(Number(session.id) === id, () => `${name} gets session ${session.id}, not ${id}`);
-    if (this.#judge === null) {
+    if (this.#checker === null) {
       this.#session = session;
-      this.#judge = new ZooKeeperJudge(name, znodes, id, zooKeeper.trustsClocks);
+      this.#checker = new ZooKeeperChecker(name, znodes, id, zooKeeper.trustsClocks);
       this.#wasSilent = false;
       return;
     }
-    const judge = this.#judge;
-    const { missedEvents } = judge;
-    this.#send(judge.setWatches(), () => {
-      if (judge.missedEvents > missedEvents) marks.hit('zookeeper event found after a move');
+    const checker = this.#checker;
+    const { missedEvents } = checker;
+    this.#send(checker.setWatches(), () => {
+      if (checker.missedEvents > missedEvents) marks.hit('zookeeper event found after a move');
     });
   }
 
