@@ -2,11 +2,13 @@
  * A server that starts without a leader: what it shows to clients without the secret.
  */
 
+import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
+import { storeName } from '../../src/server/folder/snapshots.js';
 import { freePort } from '../process/free-port.js';
 import { withFolder } from '../server/with-folder.js';
 import { askWord, ZkClient } from '../zookeeper/zk-client.js';
@@ -69,7 +71,13 @@ test('a server that restarts alone shows no data, and no metrics if its log says
     };
     await together((stage) => stage.addUser('root', 'root'));
     assert.is(await alone(), 'status metrics console commands words');
+    const [store, olderStore] = [join(folder, 's0', storeName), join(folder, 'older')];
+    cpSync(store, olderStore, { recursive: true });
     await together((stage) => stage.change({ kind: 'enable', tokenKey }));
+    assert.is(await alone(), 'status');
+    // A clean stop writes a checkpoint. After a crash, the change may be only in the log.
+    rmSync(store, { recursive: true });
+    renameSync(olderStore, store);
     assert.is(await alone(), 'status');
   }));
 
