@@ -49,8 +49,7 @@ test('the index of the decision records lists each one with its title', () => {
   const records = readdirSync('docs/adr').filter((name) => /^(?!0000)\d{4}-/.test(name));
   assert.ok(records.length > 50, `${records.length} records`);
   const missing = records.filter((name) => {
-    const [, number, title] =
-      /^# (\d+): (.*)/.exec(readFileSync(`docs/adr/${name}`, 'utf8')) ?? [];
+    const [, number, title] = /^# (\d+): (.*)/.exec(readFileSync(`docs/adr/${name}`, 'utf8')) ?? [];
     return !index.includes(`- [${number}](${name}) ${title}`);
   });
   assert.equal(missing, []);
