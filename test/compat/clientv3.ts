@@ -34,6 +34,10 @@ const ofApi =
 /** Tests that run at once. They mostly wait. */
 const jobs = Number(process.env['JOBS'] || 4);
 
+/** It gives a server 7 seconds to start and to be elected, four times. The starts of other tests
+ * would take the CPU for that, so it runs alone, at the end. */
+const runsAlone = 'connectivity/TestBalancerUnderServerStopInflightLinearizableGetOnRestart';
+
 /** Each has 300 ports. Up to ten stay below those of `freePort`. */
 const firstPorts = Array.from({ length: jobs }, (_, job) => 7000 + 300 * job);
 
@@ -79,7 +83,8 @@ function batchesOf(names: readonly string[]): string[][] {
 
 /** Runs the tests, and prints the output of those that fail. */
 async function runAll(run: Run, names: readonly string[]) {
-  const [waiting, failed, skipped] = [batchesOf(names), [] as string[], [] as string[]];
+  const waiting = batchesOf(names.filter((name) => name !== runsAlone));
+  const [failed, skipped] = [[] as string[], [] as string[]];
   const work = async (firstPort: number): Promise<void> => {
     for (let batch = waiting.shift(); batch !== undefined; batch = waiting.shift()) {
       const pattern = `^(${batch.map((name) => basename(name)).join('|')})$`;
@@ -92,6 +97,8 @@ async function runAll(run: Run, names: readonly string[]) {
     }
   };
   await Promise.all(firstPorts.map(work));
+  if (names.includes(runsAlone)) waiting.push([runsAlone]);
+  await work(firstPorts[0] as number);
   return { failed, skipped };
 }
 
