@@ -87,6 +87,8 @@ function step(name: string, body: () => Promise<void>): void {
     const error = await within(timeoutMillis, name, body()).catch((thrown: unknown) => thrown);
     const highest = Math.round(peak.take());
     console.log(`${highest} MiB, ${Math.round(performance.now() - begunAt)} ms: ${name}`);
+    // An assertion below may fail first.
+    if (error !== undefined) console.log(error);
     for (const server of servers.all) assert.ok(server.isRunning, server.tail());
     const errors = servers.all.flatMap(({ lines }) => lines.filter(isError));
     assert.equal(errors, []);
