@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { mebibyte } from '../../src/base/units.js';
 import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
 import type { Response } from '../../src/front/etcd/watch-responses.js';
 import { watchService } from '../../src/front/etcd/watch-service.js';
@@ -56,9 +57,9 @@ function open(method: StreamMethod) {
   };
   const receiver = method.open(call as unknown as Call<never>);
   /** Watches all keys from `key` on. @returns whether the server accepts that. */
-  const watch = (key = 'k'): boolean => {
+  const watch = (key = 'k', prev_kv = false): boolean => {
     const range = { key: Buffer.from(key), range_end: Uint8Array.of(0) };
-    const create_request = { ...range, start_revision: 2, watch_id: 0, filters: [] };
+    const create_request = { ...range, start_revision: 2, watch_id: 0, filters: [], prev_kv };
     receiver.message({ create_request } as never);
     return sent.at(-1)?.canceled !== true;
   };
@@ -122,6 +123,25 @@ test('a revision that is too large for one response comes in fragments, the next
     call.sent.slice(1).map(({ fragment }) => fragment),
     [true, false, false],
   );
+});
+
+test('a previous value counts towards that size, also if it is a part of its own', () => {
+  const { stage, open } = server(50_000_000, 8 * mebibyte);
+  const keys = Array.from({ length: 12 }, (_, n) => `k${n}`);
+  for (const key of keys) stage.apply(txn([], [put(key, 'x'.repeat(mebibyte))]));
+  const call = open();
+  call.watch('k', true);
+  stage.clock.settle();
+  call.sent.length = 0;
+  const overwrites = keys.map((key) => put(key, ''));
+  stage.apply(txn([], overwrites));
+  stage.clock.settle();
+  const previous = call.sent.flatMap(({ events = [] }) => events.map((e) => e.prev_kv?.value));
+  assert.equal(
+    previous.map((value) => value?.length),
+    keys.map(() => mebibyte),
+  );
+  assert.ok(Math.max(...call.eventCounts()) <= 3, `${call.eventCounts()}`);
 });
 
 test.run();

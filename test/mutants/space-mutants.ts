@@ -106,6 +106,15 @@ export const spaceMutants: readonly Mutant[] = [
     why: 'the deletion of a watched prefix fills the memory, and again when the watch resumes',
   },
   {
+    name: 'watch-ignores-previous-values',
+    traps: [],
+    file: 'src/front/etcd/watch-service.ts',
+    from: 'sum + watchedBytes(row)',
+    to: "sum + (row.kind === 'previous' ? 0 : watchedBytes(row))",
+    killer: { file: 'etcd/watch-limits.test.ts', test: 'a previous value counts' },
+    why: 'the deletion of large watched values needs twice their size in memory',
+  },
+  {
     name: 'one-branch-weighed-alone',
     traps: [],
     file: 'src/machine/commands/key-commands.ts',

@@ -22,7 +22,7 @@ const joinedBytesMax = 512 * 1024;
 const keyBytes = 32;
 
 /** The bytes that events take in a response, roughly. */
-export function bytesOf(events: Events): number {
+function bytesOf(events: Events): number {
   let bytes = 0;
   for (const pair of events.flatMap(({ kv, prev_kv }) => [kv, prev_kv])) {
     bytes += (pair?.key?.length ?? 0) + (pair?.value?.length ?? 0) + keyBytes;

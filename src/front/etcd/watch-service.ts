@@ -14,6 +14,7 @@ import { type Call, type MessageReceiver, type Service, streaming } from '../../
 import type { Writable } from '../../grpc/protobuf.js';
 import { type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
+import { watchedBytes } from '../../wire/client/client-codec.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
 import { denialOf, passOf } from '../grpc/guarded-calls.js';
 import { type EtcdContext, responseLimits } from './etcd-context.js';
@@ -25,7 +26,7 @@ import {
   WatchResponse,
 } from './etcd-messages.js';
 import { keyRange, keyValue } from './key-requests.js';
-import { bytesOf, type Response, WatchResponses } from './watch-responses.js';
+import { type Response, WatchResponses } from './watch-responses.js';
 
 type Change = {
   -readonly [K in keyof Writable<typeof Event.fields>]: Writable<typeof Event.fields>[K];
@@ -169,7 +170,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const isTooLarge =
       (this.#collecting?.bytes ?? 0) > responseLimits(this.#context.options).atOnce;
     watch.isSplit = more && (watch.isSplit || watch.request.fragment || isTooLarge);
-    if (more && !watch.isSplit) return this.#collect(id, watch.changes.slice(known));
+    if (more && !watch.isSplit) return this.#collect(id, rows, watch.changes.length - known);
     this.#collected(id);
     const events = watch.changes;
     // The previous value of the last change may come with the next part.
@@ -180,10 +181,11 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     else this.#responses.send({ header, watch_id: id, events, fragment: more });
   }
 
-  /** Counts changes that wait for the rest of their revision. Above the limit, the client must come
-   * again later. A single call may exceed it, or it would never get its revision. */
-  #collect(id: number, changes: Change[]): void {
-    const bytes = bytesOf(changes) + changes.length * eventCost;
+  /** Counts rows that wait for the rest of their revision, and the events that they have added.
+   * Above the limit, the client must come again later. A single call may exceed it, or it would
+   * never get its revision. */
+  #collect(id: number, rows: readonly WatchRow[], events: number): void {
+    const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), events * eventCost);
     this.#collecting ??= { id, bytes: 0 };
     this.#collecting.bytes += bytes;
     this.#held.changes += bytes;
