@@ -32,6 +32,7 @@ import {
   untrusted,
 } from './http-access.js';
 import { NewConnection } from './new-connection.js';
+import { keepWritesShort } from './short-writes.js';
 import { type ZooKeeperService, zooKeeperClientOf, zooKeeperFault } from './zookeeper-access.js';
 
 /** Clients in the queue. Each takes a socket and a few kilobytes. */
@@ -129,6 +130,7 @@ export class ClientAcceptor {
     this.#https = certificates ? createTlsServer(certificates, handshakeMillisMax) : null;
     for (const server of [this.#tls, this.#https]) {
       server?.on('secureConnection', (socket) => this.#floods.watch(socket, messageBytesMin.inTls));
+      server?.prependListener('secureConnection', keepWritesShort);
     }
     this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#https?.on('secureConnection', (socket) => {
