@@ -387,9 +387,11 @@ test('a lease lists all its keys, however long they are', async ({ client }) => 
   for (const letter of 'uvwxy') {
     await client.call('KV/Put', put, { key: bytes(letter.repeat(1_000_000)), lease: ID });
   }
+  await client.call('KV/Put', put, { key: bytes('w without a lease') });
   const types = [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse] as const;
   const found = await client.call('Lease/LeaseTimeToLive', types, { ID, keys: true });
-  assert.is(found.messages[0]?.keys.length, 5);
+  const [{ keys = [], grantedTTL = 0 } = {}] = found.messages;
+  assert.equal([`${Buffer.from(keys.map(([first = 0]) => first))}`, grantedTTL], ['uvwxy', 60]);
   await client.call('Lease/LeaseRevoke', [messages.LeaseRequest, messages.HeaderOnly], { ID });
 });
 

@@ -7,7 +7,12 @@ import * as assert from 'uvu/assert';
 import type { WriteAnswer } from '../../src/front/base/gathered-puts.js';
 import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
 import { leaseService } from '../../src/front/etcd/lease-service.js';
+import { LongRanges } from '../../src/front/etcd/long-ranges.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
+
+function keepAliveOf(context: EtcdContext): StreamMethod {
+  return leaseService(context, new LongRanges(context))['LeaseKeepAlive'] as StreamMethod;
+}
 
 test('a renewal shows the revision from before it, and the term from after it', () => {
   const replica = { revision: 5, term: 1 };
@@ -19,7 +24,7 @@ test('a renewal shows the revision from before it, and the term from after it', 
   };
   const sent: object[] = [];
   const call = { send: (response: object) => sent.push(response) };
-  const method = leaseService(context as unknown as EtcdContext)['LeaseKeepAlive'] as StreamMethod;
+  const method = keepAliveOf(context as unknown as EtcdContext);
   method.open(call as unknown as Call<never>).message({ ID: 7 } as never);
   Object.assign(replica, { revision: 6, term: 2 });
   answers[0]?.({ ok: true, value: { kind: 'leasesRenewed', ttls: [3000], index: 9, term: 2 } });
@@ -35,7 +40,7 @@ test('a call is paused while many of its renewals wait', () => {
   };
   const pauses: boolean[] = [];
   const call = { send: () => undefined, setPaused: (isPaused: boolean) => pauses.push(isPaused) };
-  const method = leaseService(context as unknown as EtcdContext)['LeaseKeepAlive'] as StreamMethod;
+  const method = keepAliveOf(context as unknown as EtcdContext);
   const receiver = method.open(call as unknown as Call<never>);
   for (let i = 0; i < 5000 && pauses.length === 0; i++) receiver.message({ ID: 7 } as never);
   assert.equal(pauses, [true]);

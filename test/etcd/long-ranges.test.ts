@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import { lengthOf } from '../../src/base/join-bytes.js';
 import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
 import { RangeResponse } from '../../src/front/etcd/etcd-messages.js';
+import { keyValue } from '../../src/front/etcd/key-requests.js';
 import { LongRanges } from '../../src/front/etcd/long-ranges.js';
 import type { GrpcError } from '../../src/grpc/grpc-status.js';
 import type { Call, ReplyPart } from '../../src/grpc/methods.js';
@@ -41,7 +42,7 @@ function server() {
     ranges.answer(
       { ...all, limit, revision: machine.revision },
       client as unknown as Call<object>,
-      {},
+      { summary: (more) => ({ more }), part: (keys) => ({ kvs: keys.map(keyValue) }) },
     );
     clock.settle();
     return client;

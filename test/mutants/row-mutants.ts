@@ -119,4 +119,22 @@ export const rowMutants: readonly Mutant[] = [
     killer: { file: 'etcd/long-ranges.test.ts', test: 'pages without memory are read again' },
     why: 'the list of a slow client is in memory as a whole',
   },
+  {
+    name: 'lease-lists-the-keys-between-its-own',
+    traps: [],
+    file: 'src/front/etcd/lease-service.ts',
+    from: 'lease === ID',
+    to: 'true',
+    killer: { file: 'etcd/etcd-front.test.ts', test: 'a lease lists all its keys' },
+    why: 'a client learns the names of keys that it may not read',
+  },
+  {
+    name: 'long-tls-write',
+    traps: [],
+    file: 'src/transport/clients/short-writes.ts',
+    from: 'chunk.length <= writeBytesMax',
+    to: 'true',
+    killer: { file: 'transport/short-writes.test.ts', test: 'long writes, and many short ones' },
+    why: 'each connection keeps the memory of its largest reply',
+  },
 ];

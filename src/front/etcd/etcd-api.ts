@@ -13,6 +13,7 @@ import { etcdRules } from './etcd-rules.js';
 import { kvService } from './kv-service.js';
 import { leaseService } from './lease-service.js';
 import { electionService, lockService } from './lock-service.js';
+import { LongRanges } from './long-ranges.js';
 import { maintenanceService } from './maintenance-service.js';
 import { watchService } from './watch-service.js';
 
@@ -74,6 +75,7 @@ const paths: Readonly<Record<string, string>> = {
 /** Creates the API for a replica. */
 export function etcdApi(backend: Backend, options: EtcdOptions): Api {
   const context = new EtcdContext(backend, options);
+  const longRanges = new LongRanges(context);
   const jsonPaths = ['v3', 'v3beta', 'v3alpha'].flatMap((version) =>
     Object.entries(paths).map(([path, method]) => [`/${version}/${path}`, method]),
   );
@@ -81,8 +83,8 @@ export function etcdApi(backend: Backend, options: EtcdOptions): Api {
     services: guarded(
       { gate: backend.gate, protocol: 'etcd', rules: etcdRules, errorOf: etcdError },
       {
-        'etcdserverpb.KV': kvService(context),
-        'etcdserverpb.Lease': leaseService(context),
+        'etcdserverpb.KV': kvService(context, longRanges),
+        'etcdserverpb.Lease': leaseService(context, longRanges),
         'etcdserverpb.Watch': watchService(context),
         'etcdserverpb.Cluster': clusterService(context),
         'etcdserverpb.Maintenance': maintenanceService(context),

@@ -26,6 +26,7 @@ import {
   counter,
   deleteRangeOp,
   deleteRangeResponse,
+  keyValue,
   putOp,
   putResponse,
   rangeOp,
@@ -34,13 +35,12 @@ import {
   txnOp,
   txnResponse,
 } from './key-requests.js';
-import { LongRanges } from './long-ranges.js';
+import type { LongRanges } from './long-ranges.js';
 import { isCutShort, withWholeRanges } from './whole-ranges.js';
 
 /** The methods by their names. */
-export function kvService(context: EtcdContext): Service {
+export function kvService(context: EtcdContext, longRanges: LongRanges): Service {
   const { replica, local } = context;
-  const longRanges = new LongRanges(context);
   return {
     Range: unary(RangeRequest, RangeResponse, (request, call) => {
       const op = rangeOp(request);
@@ -56,7 +56,11 @@ export function kvService(context: EtcdContext): Service {
           });
         } else {
           const fixed = { ...op, revision: op.revision || revision };
-          longRanges.answer(fixed, call, { header, count: result.count });
+          const { count } = result;
+          longRanges.answer(fixed, call, {
+            summary: (more) => ({ header, count, more }),
+            part: (keys) => ({ kvs: keys.map(keyValue) }),
+          });
         }
       });
       replica.readKeys(op, consistency, answer);

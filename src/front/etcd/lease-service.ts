@@ -8,8 +8,10 @@ import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
+import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
+import type { RangeOp } from '../../machine/commands/key-commands.js';
 import type { LeasesListed } from '../../replica/api.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
 import { replyOf } from '../grpc/api.js';
@@ -26,6 +28,7 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from './etcd-messages.js';
+import type { LongRanges } from './long-ranges.js';
 
 /** The shortest time to live that etcd grants with its default settings. */
 const secondsMin = 2;
@@ -34,7 +37,7 @@ const secondsMin = 2;
 const unansweredMax = 1024;
 
 /** The methods by their names. */
-export function leaseService(context: EtcdContext): Service {
+export function leaseService(context: EtcdContext, longRanges: LongRanges): Service {
   const { replica } = context;
   return {
     LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, ({ TTL, ID }, call) => {
@@ -86,12 +89,17 @@ export function leaseService(context: EtcdContext): Service {
       const { ID, keys: withKeys } = request;
       const gone = (): void => call.reply({ header: context.header(), ID, TTL: -1 });
       const answer = (status: LeaseStatus): void => {
-        const { remainingMillis, ttlMillis, more } = status;
-        // etcd's answer has all keys, also those that one of our own could not hold.
-        const all = more ? context.state.leases.state(ID)?.keys : undefined;
-        const keys = all === undefined ? status.keys : [...all].sort().map(textBytes);
+        const { remainingMillis, ttlMillis, keys, more } = status;
         const TTL = Math.floor(remainingMillis / 1000);
-        call.reply({ header: context.header(), ID, TTL, grantedTTL: ttlMillis / 1000, keys });
+        const summary = { header: context.header(), ID, TTL, grantedTTL: ttlMillis / 1000 };
+        if (!more) return call.reply({ ...summary, keys });
+        // etcd's answer has all keys, also those that one of our own could not hold.
+        longRanges.answer(rangeAround(context, ID), call, {
+          summary: () => summary,
+          part: (page) => ({
+            keys: page.filter(({ lease }) => lease === ID).map(({ key }) => key),
+          }),
+        });
       };
       replica.lease({ lease: ID, withKeys }, 'linearizable', (outcome) => {
         if (!outcome.ok && outcome.error.code === 'LEASE_NOT_FOUND') gone();
@@ -111,6 +119,17 @@ export function leaseService(context: EtcdContext): Service {
       };
       next(0, 'linearizable');
     }),
+  };
+}
+
+/** A range that contains the keys of a lease. Unlike its own list, this can be read at a revision. */
+function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
+  const { first, last } = state.leases.keyBounds(lease);
+  const end = keyAfter(textBytes(last)) ?? new Uint8Array(0);
+  return {
+    ...wholeRange({ key: textBytes(first), end }),
+    keysOnly: true,
+    revision: replica.revision,
   };
 }
 

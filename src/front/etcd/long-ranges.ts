@@ -14,15 +14,18 @@ import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import { mebibyte } from '../../base/units.js';
 import type { Call, ReplyPart } from '../../grpc/methods.js';
-import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
-import type { RangeOp } from '../../machine/commands/key-commands.js';
+import type { KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
 import { type EtcdContext, responseLimits } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
-import type { RangeResponse } from './etcd-messages.js';
-import { keyValue } from './key-requests.js';
 
-type Response = Writable<typeof RangeResponse.fields>;
+/** How a response is made of the keys of a range. */
+export interface ResponseOfKeys<Response> {
+  /** Its fields without the list. @param more the range has more keys than its limit */
+  readonly summary: (more: boolean) => Response;
+  /** A part of its list. */
+  readonly part: (keys: readonly KeyValue[]) => Response;
+}
 
 /** A page is the server's own read, with the limits of a reply. */
 const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0 };
@@ -44,10 +47,8 @@ interface Page {
 }
 
 /** A range that is being answered. */
-interface LongRange {
-  readonly call: Call<Response>;
-  /** The fields of the response without its keys. */
-  readonly summary: Response;
+interface LongRange extends ResponseOfKeys<unknown> {
+  readonly call: Call<unknown>;
   /** The keys that are not measured yet, at a fixed revision, and the length of the others. */
   unmeasured: RangeOp;
   bytes: number;
@@ -69,17 +70,17 @@ export class LongRanges {
   }
 
   /** @param op sorted by key, and with a revision that was read in this turn */
-  answer(op: RangeOp, call: Call<Response>, summary: Response): void {
+  answer<Response>(op: RangeOp, call: Call<Response>, response: ResponseOfKeys<Response>): void {
     const release = this.#context.state.keyChanges.hold(op.revision);
     const unmeasured: RangeOp = { ...op, local, page: 'next' };
     const pages = { bytes: 0, kept: new Queue<ReplyPart>(), unkept: null };
-    this.#measuring.push({ call, summary, unmeasured, release, ...pages });
+    this.#measuring.push({ call, ...response, unmeasured, release, ...pages });
     if (this.#measuring.length === 1) this.#measure();
   }
 
   #measure(): void {
     const range = this.#measuring.at(0) as LongRange;
-    this.#read(range.call, range.unmeasured, (page) => {
+    this.#read(range, range.unmeasured, (page) => {
       if (page !== null) this.#count(range, page.part);
       if (page?.rest) range.unmeasured = page.rest;
       else {
@@ -127,7 +128,7 @@ export class LongRanges {
       } else if (call.queuedBytes >= queuedBytesMax) isPaused = true;
       else if (kept.length > 0) send(this.#takeKept(range));
       else {
-        this.#read(call, range.unkept as RangeOp, (page) => {
+        this.#read(range, range.unkept as RangeOp, (page) => {
           range.unkept = page?.rest ?? null;
           send(page?.part ?? []);
         });
@@ -135,12 +136,13 @@ export class LongRanges {
     };
     call.onDrained(resume);
     call.onCancelled(resume);
-    call.beginReply({ ...range.summary, more }, bytes);
+    call.beginReply(range.summary(more), bytes);
     next();
   }
 
   /** Reads the first page of some keys. @param done gets null if the call is over */
-  #read(call: Call<Response>, op: RangeOp, done: (page: Page | null) => void): void {
+  #read(range: LongRange, op: RangeOp, done: (page: Page | null) => void): void {
+    const { call } = range;
     if (call.isOver) return done(null);
     this.#context.replica.readKeys(op, 'stale', (outcome) => {
       if (!outcome.ok) call.fail(etcdError(outcome.error));
@@ -148,7 +150,7 @@ export class LongRanges {
       const { result } = outcome.value;
       assert(result.kind === 'range', 'a range has a result of its kind');
       const { keys, more } = result;
-      const part = call.encodePart({ kvs: keys.map(keyValue) });
+      const part = call.encodePart(range.part(keys));
       done({ part, more, rest: more ? restOf(op, keys) : null });
     });
   }

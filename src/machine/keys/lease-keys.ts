@@ -42,6 +42,17 @@ export class LeaseKeys {
     if (lease !== 0) this.#rows.delete(prefixOf(lease) + key);
   }
 
+  /** The lowest or the highest key of a lease, even if a large deletion covers it; '': none. */
+  outermost(lease: LeaseId, direction: 'ascending' | 'descending'): ByteText {
+    const prefix = prefixOf(lease);
+    let key = '';
+    this.#rows.scan(withPrefix(prefix), direction, (rowKey) => {
+      key = rowKey.slice(prefix.length);
+      return false;
+    });
+    return key;
+  }
+
   /** Yields the keys of a lease in order, from a key on. The store may change between two steps. */
   *of(lease: LeaseId, from: ByteText = ''): Generator<LeasedKey> {
     const prefix = prefixOf(lease);

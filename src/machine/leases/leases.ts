@@ -56,7 +56,15 @@ export interface LeaseState {
 /** The read-only part of the leases. */
 export type LeaseBook = Pick<
   Leases,
-  'size' | 'time' | 'hasFresh' | 'untilNextEnd' | 'state' | 'isWithin' | 'list' | 'freeze'
+  | 'size'
+  | 'time'
+  | 'hasFresh'
+  | 'untilNextEnd'
+  | 'state'
+  | 'keyBounds'
+  | 'isWithin'
+  | 'list'
+  | 'freeze'
 >;
 
 /** Estimated bytes of a lease in V8, without its keys. */
@@ -215,6 +223,12 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     const { ttlMillis, endMillis } = lease;
     const { leaseKeys } = this.#parts.store;
     return { ttlMillis, endMillis, keys: { [Symbol.iterator]: () => namesOf(leaseKeys.of(id)) } };
+  }
+
+  /** All keys of a lease are between these two, inclusive. */
+  keyBounds(id: LeaseId): { readonly first: ByteText; readonly last: ByteText } {
+    const keys = this.#parts.store.leaseKeys;
+    return { first: keys.outermost(id, 'ascending'), last: keys.outermost(id, 'descending') };
   }
 
   /** Whether all keys of a lease are in the spans. It looks at one key for each span, since every

@@ -47,9 +47,9 @@ const freshMillisMax = 250;
 const readingMillisMin = 500;
 const endShare = 10;
 
-/** The most bytes of keys in an answer; each key counts this much more. */
+/** The most bytes of keys in an answer; each key counts this much more, for its memory. */
 const keysBytesMax = 4 * 1024 * 1024;
-const keyOverheadBytes = 4;
+const keyOverheadBytes = 32;
 
 export interface LeaseManagerDeps {
   readonly clock: Clock;
