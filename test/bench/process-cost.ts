@@ -40,6 +40,11 @@ export function anonymousMiB(pid: number): number {
   return Number(/^RssAnon:\s+(\d+) kB$/m.exec(read(`/proc/${pid}/status`) ?? '')?.[1] ?? 0) / 1024;
 }
 
+/** The program and the arguments of a process; null where they are not known. */
+export function commandOf(pid: number): string | null {
+  return read(`/proc/${pid}/cmdline`);
+}
+
 /** The highest value of a figure, which it samples until the end of a `using` block. */
 export class Peak {
   readonly #measure: () => number;

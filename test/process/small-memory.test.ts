@@ -25,7 +25,7 @@ import {
   type Writable,
 } from '../../src/grpc/protobuf.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import { anonymousMiB, Peak } from '../bench/process-cost.js';
+import { anonymousMiB, commandOf, Peak } from '../bench/process-cost.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { text } from '../machine/fixtures.js';
 import { linux, testWith } from '../requirements.js';
@@ -75,7 +75,9 @@ let lease: number;
 function memoryOf({ pid, isRunning }: ServerProcess): number {
   if (!isRunning) return 0;
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').split(' ');
-  return [pid, ...children].reduce((sum: number, one) => sum + anonymousMiB(Number(one)), 0);
+  // Between fork and exec, a child shows the pages of the server. They exist only once.
+  const programs = children.map(Number).filter((one) => commandOf(one) !== commandOf(Number(pid)));
+  return programs.reduce((sum, one) => sum + anonymousMiB(one), anonymousMiB(Number(pid)));
 }
 
 const isError = ({ level }: LogLine): boolean => Number(level) >= 50;
@@ -241,6 +243,11 @@ step('the library sends its largest writes', async () => {
     const ranges = listOf(3, (at) => ({ range: `large/${at}` }));
     await own.txn({ do: [{ put: `txn/${n}`, value: '' }, ...ranges] });
   });
+  // Each connection stays open after a large reply.
+  await forEach(sample(4, 150), 4, async () => {
+    const own = await servers.client({ timeoutMillis });
+    assert.ok((await own.range({ prefix: 'large/' }, { limit: 3 })).keys.length > 1);
+  });
   const records = listOf(batchRecordsMax, () => value.subarray(0, 400));
   await forEach(sample(3, 150), 2, () => client.appendBatch(records, { stream: 's', key: 'k' }));
   const read = await client.read({ stream: 's', from: 1, limit: batchRecordsMax });
@@ -264,8 +271,10 @@ step('the longest keys are written, listed and deleted', async () => {
   }
   let listed = 0;
   for await (const _ of client.rangeAll({ prefix })) listed += 1;
-  assert.equal([listed, (await client.delete({ prefix })).count], [written, written]);
-  await client.compact((await client.put('compacted', '')).revision);
+  const deleted = await client.delete({ prefix });
+  assert.equal([listed, deleted.count], [written, written]);
+  // A full store compacts by itself, and may be faster.
+  assert.match(await codeOf(client.compact(deleted.revision)), /^(ok|COMPACTED)$/);
 });
 
 step('the library lists everything', async () => {
