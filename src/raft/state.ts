@@ -202,10 +202,13 @@ export class CoreState {
     this.electionTicks = this.timeouts.drawCampaignTicks(this.rng);
   }
 
-  /** Frees the memory of entries that are applied and on disk. */
+  /** Frees the memory of entries that are applied and on disk. The log does not wait for a slow
+   * state machine, so one that is far behind must read its entries from the disk. */
   trimTail(): void {
     const { log } = this;
-    log.trimTail(Math.min(this.applied, log.persisted), this.options.tailBytesMax);
+    const { tailBytesMax, uncommittedBytesMax } = this.options;
+    log.trimTail(Math.min(this.applied, log.persisted), tailBytesMax);
+    log.trimTail(Math.min(this.commit, log.persisted), tailBytesMax + uncommittedBytesMax);
   }
 
   /**

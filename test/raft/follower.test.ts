@@ -226,4 +226,13 @@ test('trap 33: request numbers of two starts of one server are not the same', ()
   assert.is(new Set(refs).size, 3);
 });
 
+test('a state machine that is far behind does not keep its entries in memory', () => {
+  const core = loneCore({ options: { tailBytesMax: 0, uncommittedBytesMax: 1000 } });
+  report(core, append(3, 0, Array(100).fill(9), { commit: 103 }));
+  assert.is(core.entriesInMemory(4, 103)?.length, 100);
+  core.step({ type: 'persisted', index: 103, term: 9 });
+  assert.is(core.entriesInMemory(50, 50), null);
+  assert.is(core.entriesInMemory(100, 103)?.length, 4);
+});
+
 test.run();
