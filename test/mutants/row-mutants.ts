@@ -137,4 +137,22 @@ export const rowMutants: readonly Mutant[] = [
     killer: { file: 'transport/short-writes.test.ts', test: 'long writes, and many short ones' },
     why: 'each connection keeps the memory of its largest reply',
   },
+  {
+    name: 'unapplied-entries-stay-in-memory',
+    traps: [],
+    file: 'src/raft/state.ts',
+    from: 'Math.min(this.commit, log.persisted)',
+    to: '0',
+    killer: { file: 'raft/follower.test.ts', test: 'a state machine that is far behind' },
+    why: 'a server that applies slowly runs out of memory',
+  },
+  {
+    name: 'history-cache-ignores-lengths',
+    traps: [],
+    file: 'src/machine/keys/recently-used.ts',
+    from: '1 + Math.floor(bytes / itemBytes)',
+    to: '1',
+    killer: { file: 'machine/recently-used.test.ts', test: 'large items take the room' },
+    why: 'the history of long keys takes 128 MiB',
+  },
 ];

@@ -230,7 +230,9 @@ export class KeyHistory {
 
   #closed(start: BlockStart): Block {
     const known = this.#decoded.get(start.position);
-    return known ?? this.#decoded.add(start.position, decodeBlock(this.#rowOf(start), start));
+    if (known !== undefined) return known;
+    const row = this.#rowOf(start);
+    return this.#decoded.add(start.position, decodeBlock(row, start), row.length);
   }
 
   #rowOf({ position }: BlockStart): Uint8Array {

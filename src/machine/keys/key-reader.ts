@@ -8,6 +8,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import { lengthOf } from '../../base/join-bytes.js';
 import { StoreDamageError } from '../../base/store.js';
 import { type ByteText, textBytes } from '../commands/byte-text.js';
 import type { KeyValue } from '../commands/key-commands.js';
@@ -161,7 +162,7 @@ export class KeyReader {
       const changes = this.#deletedIn(deletion, section, { first, from });
       const change = changes[position - first];
       const isLast = change !== undefined;
-      if (isLast) this.#deleted.add(first, changes);
+      if (isLast) this.#deleted.add(first, changes, lengthOf(changes.map(({ now }) => now.key)));
       first += changes.length;
       from = section.end ?? from;
       starts.set(first, from);
