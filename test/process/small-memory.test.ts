@@ -38,10 +38,12 @@ import { type LogLine, type ServerProcess, Servers, within } from './servers.js'
 const test = testWith(linux);
 
 const memoryMiB = 512;
-/** Values of 1 MiB, keys of one lease, and ephemeral nodes of one session. */
+/** Values of 1 MiB, keys of one lease, and children of one node. Some of these are ephemeral: a
+ * session may have 25,000. */
 const largeKeys = Number(process.env['LARGE'] ?? sample(24, 3000));
 const smallKeys = sample(10_000, 1_500_000);
-const ephemerals = sample(10_000, 400_000);
+const children = sample(10_000, 400_000);
+const ephemerals = sample(10_000, 24_000);
 const quotaMiB = largeKeys + sample(88, 1000);
 
 const flags = [
@@ -74,9 +76,9 @@ let lease: number;
 /** What a container would count: the server, and the programs that it has started. MiB. */
 function memoryOf({ pid, isRunning }: ServerProcess): number {
   if (!isRunning) return 0;
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').split(' ');
+  const started = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').split(' ');
   // Between fork and exec, a child shows the pages of the server. They exist only once.
-  const programs = children.map(Number).filter((one) => commandOf(one) !== commandOf(Number(pid)));
+  const programs = started.map(Number).filter((one) => commandOf(one) !== commandOf(Number(pid)));
   return programs.reduce((sum, one) => sum + anonymousMiB(one), anonymousMiB(Number(pid)));
 }
 
@@ -343,15 +345,15 @@ step("ZooKeeper's largest requests are served, and a large session ends", async 
   for (const path of ['/many', '/large']) await call({ op: 'create', path });
   const large = sample(8, 600);
   await forEach(large, 4, (n) => call({ op: 'create', path: `/large/${n}`, data, flags: 1 }));
-  await forEach(ephemerals / 10_000, 1, (batch) => {
+  await forEach(children / 10_000, 1, (batch) => {
     const create = (n: number): Request => ({
       op: 'create',
       path: `/many/${batch}-${n}`,
-      flags: 1,
+      flags: Number(batch * 10_000 + n < ephemerals),
     });
     return call({ op: 'multi', ops: listOf(10_000, create) });
   });
-  assert.is((await call({ op: 'getChildren2', path: '/many' })).names?.length, ephemerals);
+  assert.is((await call({ op: 'getChildren2', path: '/many' })).names?.length, children);
   assert.is((await call({ op: 'getEphemerals', path: '/' })).names?.length, ephemerals + large);
   await call({ op: 'multiRead', ops: listOf(10_000, () => ({ op: 'getData', path: '/large/0' })) });
   const watcher = await ZkClient.connect(address, { timeoutMillis: 40_000 });
@@ -363,7 +365,8 @@ step("ZooKeeper's largest requests are served, and a large session ends", async 
     watcher.onClose = () => reject(new Error(`the watcher got ${events} events`));
   });
   await Promise.all([call({ op: 'closeSession' }), seen]);
-  assert.is((await watcher.call({ op: 'getAllChildrenNumber', path: '/many' })).count, 0);
+  const left = await watcher.call({ op: 'getAllChildrenNumber', path: '/many' });
+  assert.is(left.count, children - ephemerals);
   watcher.close();
 });
 
