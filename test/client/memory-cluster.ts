@@ -282,11 +282,10 @@ export class MemoryCluster implements ClientDialer {
     const command = decodeCommand(bytes);
     const fate = this.fate(command, address);
     if (fate === 'lost') return;
-    if (typeof fate === 'object') {
-      this.clock.afterTurn(() => answer({ ok: false, error: fate }));
-      return;
-    }
-    const perform = (): void => this.#answer(command, fate === 'done' ? answer : () => {});
+    const perform = (): void => {
+      if (typeof fate === 'object') this.clock.afterTurn(() => answer({ ok: false, error: fate }));
+      else this.#answer(command, fate === 'done' ? answer : () => {});
+    };
     if (this.commandMillis === 0) perform();
     else this.clock.after(this.commandMillis, perform);
   }

@@ -141,4 +141,32 @@ test('a write that one server took and another calls too new is told to be done'
   assert.equal(cluster.texts(), ['x']);
 });
 
+const stateFull = { code: 'STATE_FULL', message: 'the data is at its limit' } as const;
+
+test('a write that was applied before the store was full is told to be done', async () => {
+  const { clock, cluster } = world();
+  const fates = ['mute', stateFull] as const;
+  let copies = 0;
+  cluster.fate = ({ op }) => (op === 'append' ? (fates[copies++] ?? stateFull) : 'done');
+  const client = cluster.client({ attemptTimeoutMillis: 100 });
+  assert.is((await clock.until(client.append('x'))).seq, 1);
+  assert.equal(cluster.texts(), ['x']);
+});
+
+test('many writes to a full store fail, and a deletion behind them is done', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.put('k', 'v'));
+  cluster.fate = (command) =>
+    command.op === 'txn' && command.success.length > 0 ? stateFull : 'done';
+  cluster.commandMillis = 5;
+  const writes: Promise<{ code: string }>[] = [];
+  for (const put of 'abcdefgh') {
+    writes.push(errorOf(client.txn({ do: [{ put, value: '' }] })));
+    await clock.pass(1);
+  }
+  assert.is((await clock.until(client.delete('k'))).count, 1);
+  for (const write of writes) assert.is((await clock.until(write)).code, 'STATE_FULL');
+});
+
 test.run();

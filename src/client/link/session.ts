@@ -196,10 +196,15 @@ export class Session implements CommandOwner {
       } else this.#done(command, word);
       return;
     }
-    if (reply.type !== 'refused') return;
-    const { error } = reply;
+    if (reply.type === 'refused') this.#notPassedOn(command, reply.error, id);
+  }
+
+  /** A server has not passed a copy of this command to the state machine. */
+  #notPassedOn(command: SessionCommand, error: ErrorInfo, id: number): void {
     // Another copy may have been applied before the login ended.
     if (isOfLogin(error) && command.copies > 1) this.#sessionExpired(error.message);
+    // It is about a copy of what the filler has replaced.
+    else if (command.isFiller && command.id !== id) return;
     else if (isFinal(error.code)) this.#replaceByFiller(command, error);
     // An error of an older copy says nothing about the newer one.
     else if (command.id !== id) return;
@@ -351,15 +356,16 @@ export class Session implements CommandOwner {
     });
   }
 
-  /** No server will pass this command on: fails its callers, and uses up its number. */
+  /** No server will pass this command on: fails its callers, unless another copy is applied,
+   * and uses up its number. */
   #replaceByFiller(command: SessionCommand, error: ErrorInfo): void {
     if (command.isFiller) {
       // Not even the filler was accepted: this session is useless.
       this.#sessionExpired();
       return;
     }
-    // A command too large for one server is too large for all. One too new may be known to another.
-    if (error.code === 'UPGRADE_PENDING') command.error = error;
+    // Another copy may get through: before the store is full, say, or after it has room again.
+    if (command.copies > 1) command.error = error;
     else command.fail(QuorateError.from(error));
     command.isFiller = true;
     command.encoded = encodeCommand(fillerUnder(this.#tag(command)));
