@@ -155,4 +155,37 @@ export const rowMutants: readonly Mutant[] = [
     killer: { file: 'machine/recently-used.test.ts', test: 'large items take the room' },
     why: 'the history of long keys takes 128 MiB',
   },
+  {
+    name: 'paused-watch-searches-again',
+    traps: [],
+    file: 'src/replica/watches/key-watches.ts',
+    from: 'watch.rest?.count ?? watch.skipped',
+    to: 'watch.skipped',
+    killer: {
+      file: 'replica/key-watches.test.ts',
+      test: 'a watch that pauses in a large revision',
+    },
+    why: 'a slow watcher of a large deletion keeps the server busy for minutes',
+  },
+  {
+    name: 'refused-copy-fails-its-write',
+    traps: [],
+    file: 'src/client/link/session.ts',
+    from: 'command.copies > 1) command.error',
+    to: 'false) command.error',
+    killer: {
+      file: 'client/refusals.test.ts',
+      test: 'a write that was applied before the store was full',
+    },
+    why: 'a write is applied although its caller was told that the store is full',
+  },
+  {
+    name: 'old-refusal-hits-the-filler',
+    traps: [],
+    file: 'src/client/link/session.ts',
+    from: 'command.isFiller && command.id !== id',
+    to: 'false',
+    killer: { file: 'client/refusals.test.ts', test: 'many writes to a full store fail' },
+    why: 'a full store ends the session, and leaves the deletion in doubt',
+  },
 ];

@@ -266,6 +266,27 @@ function largeDeletion(from: string, request: Partial<WatchRequest> = {}) {
   return { told: words(watch), reads };
 }
 
+test('a watch that pauses in a large revision does not search its rest each time', () => {
+  const stage = new WatchStage();
+  const puts = Array.from({ length: 10_000 }, (_, n) => put(`k${n}`, ''));
+  stage.apply(txn([], puts));
+  const { history } = stage.machine.keyChanges;
+  const entryAt = history.entryAt.bind(history);
+  let reads = 0;
+  history.entryAt = (position) => {
+    reads += 1;
+    return entryAt(position);
+  };
+  const client = stage.client();
+  const slow = client.watch(1, '', { ...everything, credit: 1 });
+  for (let part = 0; part < 10; part++) {
+    stage.clock.settle();
+    client.watches.grant(1, 60_000);
+  }
+  assert.equal([slow.changes.length, slow.parts.length], [puts.length, 10]);
+  assert.ok(reads < 2.1 * puts.length, `${reads} reads`);
+});
+
 test('a large deletion reaches each watch that overlaps it, and is not read for others', () => {
   const all = Array.from({ length: 1100 }, (_, i) => `1102 delete k${1000 + i} after ${1000 + i}`);
   assert.equal(largeDeletion('j', { end: Buffer.from('m'), previous: true }).told, all);

@@ -148,12 +148,13 @@ export class KeyWatches {
     }
     const waiting = batch.filter(({ place }) => place === 'queued');
     let next = book.revision + 1;
-    let skipped = 0;
+    let looked = 0;
     for (const watch of waiting) {
-      const isFirst = watch.next < next || (watch.next === next && watch.skipped < skipped);
-      if (isFirst) ({ next, skipped } = watch);
+      const own = watch.rest?.count ?? watch.skipped;
+      if (watch.next < next || (watch.next === next && own < looked))
+        [next, looked] = [watch.next, own];
     }
-    const group = new WatcherGroup(next, skipped);
+    const group = new WatcherGroup(next, looked);
     for (const watch of waiting) group.add(watch);
     return group;
   }

@@ -69,6 +69,15 @@ interface Interval {
   last: number;
 }
 
+/** What is left of a revision for a watch that paused in it. With this it need not search the rest
+ * again at each pause, which would take minutes for a million changes. */
+interface Rest {
+  /** The offset of the last change that concerns it. */
+  readonly last: number;
+  /** The number of changes in the revision. */
+  readonly count: number;
+}
+
 export class WatcherGroup {
   readonly index = new WatchIndex<KeyWatch>();
   #next: number;
@@ -100,6 +109,9 @@ export class WatcherGroup {
   add(watch: KeyWatch): void {
     watch.place = this;
     this.index.add(watch);
+    const { next, skipped, rest } = watch;
+    if (rest === null || next !== this.#next) return;
+    this.#concerned.set(watch, { first: skipped, last: rest.last });
   }
 
   remove(watch: KeyWatch): void {
@@ -191,6 +203,7 @@ export class WatcherGroup {
     if (!watch.mayBeReported) {
       this.index.remove(watch);
       watch.reached(this.#next, interval.first);
+      watch.rest = { last: interval.last, count: this.#looked };
       watch.place = 'waiting';
       watch.owner.paused(watch);
       return 0;
@@ -294,6 +307,7 @@ export class KeyWatch implements Watcher {
   next: number;
   /** How many changes of revision `next` are done. */
   skipped = 0;
+  rest: Rest | null = null;
   /** The group that sends to it. `queued`: needs a group; `waiting`: its client is not ready. */
   place: Reporter | 'queued' | 'waiting' | 'over' = 'waiting';
 
@@ -329,5 +343,6 @@ export class KeyWatch implements Watcher {
   reached(revision: number, offset: number): void {
     this.next = revision;
     this.skipped = offset;
+    this.rest = null;
   }
 }
