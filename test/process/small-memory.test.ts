@@ -1,7 +1,8 @@
 /**
  * Three real servers with 512 MiB each. No request, however large, makes one of them exit or exceed
- * its memory. In the soak they have six times as much data; `LARGE=600` sets the MiB. The tests
- * share the cluster, and build on each other.
+ * its memory. In the soak they end with six times as much data. `LARGE=600` sets the MiB of large
+ * values, whose list in JSON must fit a response of 2 GiB. The tests share the cluster, and build
+ * on each other.
  */
 
 // long: it takes two minutes of CPU time
@@ -40,11 +41,11 @@ const test = testWith(linux);
 const memoryMiB = 512;
 /** Values of 1 MiB, keys of one lease, and children of one node. Some of these are ephemeral: a
  * session may have 25,000. */
-const largeKeys = Number(process.env['LARGE'] ?? sample(24, 3000));
+const largeKeys = Number(process.env['LARGE'] ?? sample(24, 1200));
 const smallKeys = sample(10_000, 1_500_000);
 const children = sample(10_000, 400_000);
 const ephemerals = sample(10_000, 24_000);
-const quotaMiB = largeKeys + sample(88, 1000);
+const quotaMiB = largeKeys + sample(88, 1900);
 
 const flags = [
   ...['--memory-bytes-max', `${memoryMiB}MiB`, '--state-bytes-max', `${quotaMiB}MiB`],
