@@ -14,8 +14,11 @@ import { decodeRow, encodeRow } from './row-values.js';
 import { type Rows, rowsIn } from './rows.js';
 import { withPrefix } from './tables.js';
 
-/** Estimated bytes in V8 of a section without its first key. */
-const sectionCost = 200;
+/** Estimated memory of a section, bytes. One deletion can change all sections. The next checkpoint
+ * then copies the first key of each twice: into the key of its row, and into the batch. */
+function costOf({ from }: { readonly from: ByteText }): number {
+  return 200 + 3 * from.length;
+}
 
 /** Neighbouring rows, and what is known about them. */
 export type SectionOf<Summary> = Summary & {
@@ -111,7 +114,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     lower.end = upper.end;
     this.#last = lower;
     this.#byFirstKey.delete(upper.from);
-    this.#heapBytes -= sectionCost + upper.from.length;
+    this.#heapBytes -= costOf(upper);
     this.#changed.add(lower).delete(upper);
     this.#rows.delete(this.#table.letter + upper.from);
   }
@@ -141,7 +144,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
 
   #insert(section: SectionOf<Summary>): void {
     const isNew = this.#byFirstKey.set(section.from, section);
-    if (isNew) this.#heapBytes += sectionCost + section.from.length;
+    if (isNew) this.#heapBytes += costOf(section);
   }
 
   #addTo(sums: Record<Sum, number>, others: Readonly<Record<Sum, number>>, sign: 1 | -1): void {
