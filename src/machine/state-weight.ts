@@ -6,6 +6,7 @@ import type { Command } from './commands/commands.js';
 import { type KeyOp, leavesOf } from './commands/key-commands.js';
 import { shortBoundBytesMax } from './keys/key-span.js';
 import type { StatePart, Weight } from './state-part.js';
+import { borderCopies } from './store/sections.js';
 
 /** The sum of the weights of all parts. */
 export class StateWeight {
@@ -59,8 +60,8 @@ export function heapGrowthOf(
   }
 }
 
-/** The length of the long bounds in a command's deletions. A large deletion keeps its bounds in
- * memory until it is compacted. */
+/** The memory for the long bounds in a command's deletions, bytes. A large deletion keeps its bounds
+ * until it is compacted. */
 export function longBoundBytesOf(command: Command | KeyOp): number {
   if (command.op === 'writeOnce') return longBoundBytesOf(command.write);
   if (command.op === 'txn') {
@@ -68,5 +69,6 @@ export function longBoundBytesOf(command: Command | KeyOp): number {
   }
   if (command.op !== 'deleteRange' || command.end === null) return 0;
   const { key, end } = command;
-  return Math.max(key.length, end.length) > shortBoundBytesMax ? key.length + end.length : 0;
+  const isLong = Math.max(key.length, end.length) > shortBoundBytesMax;
+  return isLong ? borderCopies * (key.length + end.length) : 0;
 }

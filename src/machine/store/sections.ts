@@ -14,11 +14,12 @@ import { decodeRow, encodeRow } from './row-values.js';
 import { type Rows, rowsIn } from './rows.js';
 import { withPrefix } from './tables.js';
 
-/** Estimated memory of a section, bytes. One deletion can change all sections. The next checkpoint
- * then copies the first key of each twice: into the key of its row, and into the batch. */
-function costOf({ from }: { readonly from: ByteText }): number {
-  return 200 + 3 * from.length;
-}
+/** Estimated bytes in V8 of a section without its first key. */
+const sectionCost = 200;
+
+/** How often that key may be in memory. One deletion can change all sections. The next checkpoint
+ * then copies each of these keys into the key of a row, and into the batch. */
+export const borderCopies = 3;
 
 /** Neighbouring rows, and what is known about them. */
 export type SectionOf<Summary> = Summary & {
@@ -114,7 +115,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     lower.end = upper.end;
     this.#last = lower;
     this.#byFirstKey.delete(upper.from);
-    this.#heapBytes -= costOf(upper);
+    this.#heapBytes -= sectionCost + borderCopies * upper.from.length;
     this.#changed.add(lower).delete(upper);
     this.#rows.delete(this.#table.letter + upper.from);
   }
@@ -144,7 +145,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
 
   #insert(section: SectionOf<Summary>): void {
     const isNew = this.#byFirstKey.set(section.from, section);
-    if (isNew) this.#heapBytes += costOf(section);
+    if (isNew) this.#heapBytes += sectionCost + borderCopies * section.from.length;
   }
 
   #addTo(sums: Record<Sum, number>, others: Readonly<Record<Sum, number>>, sign: 1 | -1): void {
