@@ -60,8 +60,8 @@ export function heapGrowthOf(
   }
 }
 
-/** The memory for the long bounds in a command's deletions, bytes. A large deletion keeps its bounds
- * until it is compacted. */
+/** The memory for the long bounds in a command's deletions, bytes. A large deletion keeps its
+ * bounds until it is compacted. */
 export function longBoundBytesOf(command: Command | KeyOp): number {
   if (command.op === 'writeOnce') return longBoundBytesOf(command.write);
   if (command.op === 'txn') {

@@ -122,7 +122,7 @@ export function leaseService(context: EtcdContext, longRanges: LongRanges): Serv
   };
 }
 
-/** A range that contains the keys of a lease. Unlike its own list, this can be read at a revision. */
+/** A range with the keys of a lease. Unlike the lease's own list, it can be read at a revision. */
 function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
   const { first, last } = state.leases.keyBounds(lease);
   const end = keyAfter(textBytes(last)) ?? new Uint8Array(0);

@@ -1,7 +1,7 @@
 /**
- * Keeps the writes to a TLS socket short. Node.js encrypts all bytes of a write into one buffer, and
- * keeps that until the connection ends. So each idle client would hold as much memory as its largest
- * reply, outside the heap and outside every limit.
+ * Keeps the writes to a TLS socket short. Node.js encrypts all bytes of a write into one buffer,
+ * and keeps that until the connection ends. So each idle client would hold as much memory as its
+ * largest reply, outside the heap and outside every limit.
  */
 
 import type { Writable } from 'node:stream';
