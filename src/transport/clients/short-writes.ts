@@ -4,16 +4,16 @@
  * largest reply, outside the heap and outside every limit.
  */
 
-import type { Writable } from 'node:stream';
+import type { Socket } from 'node:net';
 
 /** The longest write, bytes. Each takes a turn of the event loop, so less would slow a reader. */
 export const writeBytesMax = 128 * 1024;
 
-type WriteAll = NonNullable<Writable['_writev']>;
+type WriteAll = NonNullable<Socket['_writev']>;
 type Chunks = Parameters<WriteAll>[0];
 
 /** Makes a socket divide its long writes. Its callers notice no difference. */
-export function keepWritesShort(socket: Writable): void {
+export function keepWritesShort(socket: Pick<Socket, '_write' | '_writev'>): void {
   const write = socket._write.bind(socket);
   const writeAll = (socket._writev as WriteAll).bind(socket);
   socket._writev = (chunks, done) => {
