@@ -12,12 +12,14 @@ import { keepWritesShort, writeBytesMax } from '../../src/transport/clients/shor
 /** Records its writes. Like a socket, it takes strings as they are. */
 function socketThatFailsAt(failing: number) {
   const writes: Buffer[] = [];
+  const writev = (chunks: { chunk: Buffer }[], done: (error: Error | null) => void): void => {
+    writes.push(Buffer.concat(chunks.map(({ chunk }) => Buffer.from(chunk))));
+    setImmediate(done, writes.length === failing ? new Error('reset') : null);
+  };
   const socket = new Writable({
     decodeStrings: false,
-    writev: (chunks, done) => {
-      writes.push(Buffer.concat(chunks.map(({ chunk }) => Buffer.from(chunk))));
-      setImmediate(done, writes.length === failing ? new Error('reset') : null);
-    },
+    write: (chunk, _encoding, done) => writev([{ chunk }], done),
+    writev,
   });
   keepWritesShort(socket);
   return { socket, writes };
