@@ -12,6 +12,7 @@ import { LocalState } from '../../src/front/base/local-state.js';
 import { ServerSession } from '../../src/front/base/server-session.js';
 import { guarded } from '../../src/front/grpc/guarded-calls.js';
 import { NativeAccess } from '../../src/front/native/native-access.js';
+import { statusCode } from '../../src/grpc/grpc-status.js';
 import {
   type Call,
   type StreamMethod,
@@ -182,6 +183,33 @@ test('a read is not answered if its barrier brings the end of its permission', (
   cluster.log.push(revoke);
   read({ certifiedName: 'ann' });
   assert.equal(answers, ['data', 'UNAUTHENTICATED', 'data', 'PERMISSION_DENIED']);
+});
+
+test('a read that times out is not denied by the permissions of a server that is behind', () => {
+  const answerTo = (code: number): string => {
+    const cluster = new Cluster();
+    const gate = cluster.server();
+    const Empty = new MessageType({});
+    const Read = unary(Empty, Empty, (_request, call) => {
+      cluster.log.push(enable);
+      gate.local.catchUp(() => call.fail({ code, message: 'its own error' }));
+    });
+    const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
+    const { own } = guarded({ gate, protocol: 'etcd', rules: {}, errorOf }, { own: { Read } });
+    const call = {
+      client: {},
+      answer: '',
+      isOver: false,
+      onCancelled: () => undefined,
+      fail: ({ message: answer }: { message: string }) =>
+        Object.assign(call, { answer, isOver: true }),
+    };
+    const method = own?.['Read'] as UnaryMethod;
+    method.handle({} as never, call as unknown as Call<never>);
+    return call.answer;
+  };
+  const codes = [statusCode.unavailable, statusCode.deadlineExceeded, statusCode.notFound];
+  assert.equal(codes.map(answerTo), ['its own error', 'its own error', 'UNAUTHENTICATED']);
 });
 
 test('a client that only a login lets in is refused when authentication is off', () => {

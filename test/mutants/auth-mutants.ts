@@ -151,6 +151,14 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     why: 'a follower answers a linearizable read after its permission was revoked',
   },
   {
+    name: 'auth-timeout-becomes-a-denial',
+    file: guard,
+    from: 'isTemporary || this',
+    to: 'this',
+    killer: atGate('a read that times out'),
+    why: 'a server that is behind tells a client that it lacks a permission that it has',
+  },
+  {
     name: 'auth-unlisted-method-allowed',
     file: guard,
     from: 'guard.rules[name] ?? needsRoot',

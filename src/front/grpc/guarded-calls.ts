@@ -9,7 +9,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
+import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type {
   Call,
   ClientPath,
@@ -336,9 +336,12 @@ class GuardedCall implements Call<never> {
     this.#call.end();
   }
 
-  /** Errors show data too, such as whether a user exists. */
+  /** Errors show data too, such as whether a user exists. But a server that could not catch up has
+   * read nothing, and its permissions may be old. */
   fail(error: GrpcError): void {
     this.#stopChecks();
-    if (this.#mayAnswer()) this.#call.fail(error);
+    const { unavailable, deadlineExceeded } = statusCode;
+    const isTemporary = error.code === unavailable || error.code === deadlineExceeded;
+    if (isTemporary || this.#mayAnswer()) this.#call.fail(error);
   }
 }
