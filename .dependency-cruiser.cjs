@@ -16,6 +16,9 @@ const libp2pFamily = [
   'it-[^/]+',
 ];
 
+/** The runtime of the generated codecs: docs/adr/0129. */
+const protobuf = '@bufbuild/protobuf';
+
 /** The commands of the machine and their replies: plain data that clients and fronts speak of. */
 const commands =
   'machine/(?:[a-z]+/[a-z-]*commands|commands/(?:session-tag|permission-names))\\.ts';
@@ -99,7 +102,8 @@ const table = [
     packages: [...libp2pFamily, '@noble/ciphers'],
   },
   { name: 'http2', from: 'http2/', files: ['base/'] },
-  { name: 'grpc', from: 'grpc/', files: ['base/', 'http2/'] },
+  { name: 'generated', from: 'generated/', files: [], packages: [protobuf] },
+  { name: 'grpc', from: 'grpc/', files: ['base/', 'http2/', 'generated/'], packages: [protobuf] },
   // wire: docs/adr/0007. Of storage and transport the ports alone.
   {
     name: 'replica',
@@ -159,6 +163,7 @@ const table = [
     from: 'front/grpc/',
     files: [...front, 'grpc/', 'http2/'],
     node: ['http', 'net', 'stream', 'zlib'],
+    packages: [protobuf],
   },
   // The APIs know neither sockets nor Node: docs/adr/0070.
   ...['etcd', 'quorate'].map((api) => ({
@@ -166,6 +171,7 @@ const table = [
     from: `front/${api}/`,
     files: [
       ...front,
+      'generated/',
       'grpc/',
       'front/grpc/(?:api|guarded-calls|lock-turn)\\.ts',
       'machine/commands/byte-(?:order|text)\\.ts',

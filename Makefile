@@ -179,7 +179,10 @@ build: ## Install the dependencies and compile src to dist, if anything changed
 	$(call prepare,dist/.built)
 
 install:
-	$(call prepare,node_modules/.package-lock.json)
+	$(call prepare,src/generated/descriptors.ts)
+
+src/generated/descriptors.ts: node_modules/.package-lock.json buf.gen.yaml $(shell find src/proto)
+	@node bin/generate.js
 
 node_modules/.package-lock.json: package-lock.json
 	@command -v npm >/dev/null 2>&1 || \
@@ -191,7 +194,8 @@ node_modules/.package-lock.json: package-lock.json
 	@touch $@
 
 # Folders are prerequisites too: their time changes when a file is removed.
-dist/.built: node_modules/.package-lock.json tsconfig.json bin/build.js bin/real-timers.js $(shell find src)
+dist/.built: src/generated/descriptors.ts tsconfig.json bin/build.js bin/real-timers.js \
+  $(shell find src -path src/generated -prune -o -print)
 	@echo "building"
 	@node bin/build.js
 

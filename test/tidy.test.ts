@@ -286,6 +286,7 @@ const rules: readonly Rule[] = [
 
 const topEntries = new Set(
   (
+    'buf.yaml buf.gen.yaml ' +
     'package.json package-lock.json tsconfig.json biome.json knip.json Makefile README.md ' +
     'LICENSE CHANGELOG.md CONTRIBUTING.md src test bin docs .ci .c8rc.json ' +
     '.dependency-cruiser.cjs .editorconfig .gitignore .npmrc Dockerfile .dockerignore compose.yaml'

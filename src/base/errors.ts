@@ -126,6 +126,11 @@ export class QuorateError extends Error {
     return errorTable[this.code].retry;
   }
 
+  /** The error as plain data. @internal */
+  get info(): ErrorInfo {
+    return { code: this.code, message: this.message, ...this.hints };
+  }
+
   /** Converts an error to an exception. */
   static from(error: ErrorInfo): QuorateError {
     const { code, message, ...hints } = error;

@@ -16,6 +16,12 @@ export function leaseIdOf(whole: bigint): LeaseId | undefined {
   return BigInt.asIntN(64, whole) === whole ? whole : undefined;
 }
 
+/** The same for a field of 64 bits in a message. */
+export function leaseIdOf64(field: bigint | string): LeaseId {
+  const number = Number(field);
+  return Number.isSafeInteger(number) ? number : BigInt(field);
+}
+
 /** Text that a decimal number could be. No program writes one with a leading zero. */
 const decimal = /^-?[1-9]\d*$/;
 

@@ -60,6 +60,9 @@ export const idempotencyMillisMax = 7 * idempotencyMillisDefault;
 /** Longest name of a lock or an election, bytes of UTF-8. */
 export const lockNameBytesMax = 255;
 
+/** Most holders of a lock. The keys of all of them must fit one answer. */
+export const lockHoldersMax = 1000;
+
 /** Most consumer groups of all streams together. */
 export const groupsMax = 10_000;
 

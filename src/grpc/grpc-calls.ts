@@ -27,11 +27,10 @@ import type {
   UnaryMethod,
 } from './methods.js';
 import {
-  decode,
-  type Fields,
+  decodeRequest,
+  encode,
   type MessageType,
   ProtobufError,
-  ProtobufWriter,
   type Writable,
 } from './protobuf.js';
 
@@ -65,6 +64,7 @@ const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver
 
 /** Size of the compression flag and the length before each message, bytes. */
 const prefixBytes = 5;
+const emptyPrefix = new Uint8Array(prefixBytes);
 
 const responseHeaders: HeaderList = [':status', '200', 'content-type', 'application/grpc'];
 
@@ -86,7 +86,6 @@ class GrpcCall<R> implements Call<R> {
   reader: MessageReader | null = null;
   readonly #stream: Http2Stream;
   readonly #response: MessageType;
-  readonly #writer: ProtobufWriter;
   /** Null: the call is not counted, or not any more. */
   #meter: RequestMeter | null = null;
   #begun: Begun = 0;
@@ -97,16 +96,10 @@ class GrpcCall<R> implements Call<R> {
   /** Called when the client cancels the call before it is answered. */
   #left: () => void = () => undefined;
 
-  constructor(
-    stream: Http2Stream,
-    client: ClientPath,
-    response: MessageType,
-    writer: ProtobufWriter,
-  ) {
+  constructor(stream: Http2Stream, client: ClientPath, response: MessageType) {
     this.#stream = stream;
     this.client = client;
     this.#response = response;
-    this.#writer = writer;
   }
 
   get isOver(): boolean {
@@ -115,6 +108,10 @@ class GrpcCall<R> implements Call<R> {
 
   get queuedBytes(): number {
     return this.#stream.queuedBytes;
+  }
+
+  get isReceiving(): boolean {
+    return (this.reader?.heldBytes ?? 0) > 0;
   }
 
   onDrained(then: () => void): void {
@@ -153,7 +150,7 @@ class GrpcCall<R> implements Call<R> {
     this.reader?.setPaused(isPaused);
   }
 
-  send(message: R): void {
+  send(message: Writable<R>): void {
     if (!this.isOver) this.#sendBytes(this.#framed(message));
   }
 
@@ -178,11 +175,11 @@ class GrpcCall<R> implements Call<R> {
   }
 
   /** Protocol Buffers join the lists of such parts. */
-  encodePart(part: R): ReplyPart {
-    return this.#writer.encodeParts(this.#response, part as Writable<Fields>);
+  encodePart(part: Writable<R>): ReplyPart {
+    return [encode(this.#response, part as never)];
   }
 
-  beginReply(message: R, partsBytes: number): void {
+  beginReply(message: Writable<R>, partsBytes: number): void {
     if (this.#maySend(partsBytes)) this.#sendBytes(this.#framed(message, partsBytes));
   }
 
@@ -190,7 +187,7 @@ class GrpcCall<R> implements Call<R> {
     if (this.#maySend(lengthOf(part))) this.#sendBytes(part);
   }
 
-  reply(message: R): void {
+  reply(message: Writable<R>): void {
     if (this.isOver) return;
     const framed = this.#framed(message);
     if (!this.#maySend(lengthOf(framed))) return;
@@ -223,17 +220,11 @@ class GrpcCall<R> implements Call<R> {
   }
 
   /** The prefix and the message. @param laterBytes the length of parts that follow */
-  #framed(message: R, laterBytes = 0): readonly Uint8Array[] {
-    const parts = this.#writer.encodeParts(
-      this.#response,
-      message as Writable<Fields>,
-      prefixBytes,
-    );
-    const first = parts[0] as Uint8Array;
-    const length = lengthOf(parts) - prefixBytes + laterBytes;
-    first[0] = 0;
-    for (let i = 1; i < prefixBytes; i++) first[i] = (length >>> (8 * (4 - i))) & 0xff;
-    return parts;
+  #framed(message: Writable<R>, laterBytes = 0): readonly Uint8Array[] {
+    const bytes = encode(this.#response, message as never, emptyPrefix);
+    const length = bytes.length - prefixBytes + laterBytes;
+    for (let i = 1; i < prefixBytes; i++) bytes[i] = (length >>> (8 * (4 - i))) & 0xff;
+    return [bytes];
   }
 }
 
@@ -241,8 +232,6 @@ class GrpcCall<R> implements Call<R> {
 export class GrpcCalls {
   readonly #options: GrpcOptions;
   readonly #client: ClientPath;
-  /** Null until the first call, because it takes much more memory than the connection. */
-  #writer: ProtobufWriter | null = null;
   /** Open calls with a time limit: when each expires, by the time of `tick`, and its receiver. */
   readonly #deadlines = new Map<
     GrpcCall<never>,
@@ -265,8 +254,7 @@ export class GrpcCalls {
     const path = headerOf(headers, ':path') ?? '';
     const method = this.#options.methodAt(path);
     const type = method?.response as MessageType;
-    this.#writer ??= new ProtobufWriter();
-    const call = new GrpcCall<never>(stream, this.#client, type, this.#writer);
+    const call = new GrpcCall<never>(stream, this.#client, type);
     const encoding = headerOf(headers, 'grpc-encoding') ?? 'identity';
     if (method === undefined) call.fail(unknownMethod(path));
     else if (encoding !== 'identity' && encoding !== 'gzip') {
@@ -320,7 +308,9 @@ export class GrpcCalls {
     const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);
     const atMillis = this.#nowMillis + (timeout ?? 0);
     if (timeout !== null) this.#deadlines.set(call, { atMillis, receiver });
-    const messages = new MessageReader(this.#options, method.request, call, receiver);
+    const { requestBytesMax: messageBytesMax } = method;
+    const options = messageBytesMax ? { ...this.#options, messageBytesMax } : this.#options;
+    const messages = new MessageReader(options, method, call, receiver);
     call.reader = messages;
     if (headerOf(headers, 'hasleader') === 'true') {
       if ('open' in method || method.sendsMany) this.#needLeader.open.set(call, receiver);
@@ -380,7 +370,7 @@ const copiedBytesMax = 8192;
 /** Splits the body of a request into messages. */
 class MessageReader implements RequestReceiver {
   readonly #options: GrpcOptions;
-  readonly #type: MessageType;
+  readonly #method: Method;
   readonly #call: GrpcCall<never>;
   readonly #receiver: MessageReceiver<never>;
   /** The received bytes that are not processed yet. */
@@ -393,12 +383,12 @@ class MessageReader implements RequestReceiver {
 
   constructor(
     options: GrpcOptions,
-    type: MessageType,
+    method: Method,
     call: GrpcCall<never>,
     receiver: MessageReceiver<never>,
   ) {
     this.#options = options;
-    this.#type = type;
+    this.#method = method;
     this.#call = call;
     this.#receiver = receiver;
   }
@@ -489,11 +479,13 @@ class MessageReader implements RequestReceiver {
     }
     let value: never;
     try {
-      value = decode(this.#type, plain) as never;
+      value = decodeRequest(this.#method.request, plain) as never;
     } catch (error) {
       if (!(error instanceof ProtobufError)) throw error;
-      this.#fail(statusCode.internal, `grpc: error unmarshalling request: ${error.message}`);
-      return;
+      const message = `grpc: error unmarshalling request: ${error.message}`;
+      throw new GrpcFailure(
+        this.#method.malformed?.(error.message) ?? { code: statusCode.internal, message },
+      );
     }
     this.#receiver.message(value);
   }

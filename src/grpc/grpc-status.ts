@@ -2,6 +2,7 @@
  * Status codes and errors of gRPC calls. Source: grpc.io, "Status codes", and "gRPC over HTTP2".
  */
 
+import type { ErrorInfo } from '../base/errors.js';
 import { oneLine } from '../base/one-line.js';
 import { utf8Bytes, utf8Length } from '../base/utf8.js';
 
@@ -44,6 +45,8 @@ export interface GrpcError {
   readonly message: string;
   /** Details for programs, as ASCII text. They are trailers in gRPC, and fields in JSON. */
   readonly details?: Readonly<Record<string, string>>;
+  /** The error that it was made from. */
+  readonly cause?: ErrorInfo;
 }
 
 /** An error that a handler throws before it has answered. */

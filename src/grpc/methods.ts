@@ -5,7 +5,7 @@
 
 import type { RequestMeter } from '../base/meters.js';
 import type { GrpcError } from './grpc-status.js';
-import type { Fields, MessageOf, MessageType, Writable } from './protobuf.js';
+import type { MessageType, Writable } from './protobuf.js';
 
 /** How a client is connected. */
 export interface ClientPath {
@@ -20,6 +20,12 @@ export interface ClientPath {
   readonly needsLogin?: boolean;
   /** Why it is not served, and what to do. It gets only this message. @default it is served */
   readonly rejection?: string | undefined;
+  /** It has proved that it has the secret of the cluster, or it runs in the server's process. */
+  readonly isRoot?: boolean;
+  /** It may see the status without a login: it came as the servers of an open cluster do. */
+  readonly seesStatus?: boolean;
+  /** It is sent to other servers when this one cannot serve it, so its long calls need not end. */
+  readonly isRedirected?: true;
 }
 
 /** A result of `Call.encodePart`. */
@@ -34,24 +40,26 @@ export interface Call<R> {
   readonly isOver: boolean;
   /** Bytes of messages that wait for the client. */
   readonly queuedBytes: number;
+  /** A part of a message has arrived, and the rest has not. */
+  readonly isReceiving?: boolean;
   /** Calls `then` whenever messages that had to wait have been sent. */
   onDrained(then: () => void): void;
   /** Calls `then` if a call with one request ends early: by the client, or by its time limit. */
   onCancelled(then: () => void): void;
   /** Sends a message. */
-  send(message: R): void;
+  send(message: Writable<R>): void;
   /** Ends the call with success. */
   end(): void;
   /** While a call is paused, it receives no messages, and its client must slow down. */
   setPaused(isPaused: boolean): void;
   /** Encodes a part of a large reply. All its parts have only one field: the same list. */
-  encodePart(part: R): ReplyPart;
+  encodePart(part: Writable<R>): ReplyPart;
   /** Begins a reply with its other fields. Then call `sendPart` for each part, and `end`.
    * @param partsBytes the length of all parts */
-  beginReply(message: R, partsBytes: number): void;
+  beginReply(message: Writable<R>, partsBytes: number): void;
   sendPart(part: ReplyPart): void;
   /** Sends the only message, and ends the call. */
-  reply(message: R): void;
+  reply(message: Writable<R>): void;
   /** Ends the call with an error. */
   fail(error: GrpcError): void;
 }
@@ -86,32 +94,26 @@ export interface StreamMethod {
 export type Method = (UnaryMethod | StreamMethod) & {
   /** @default its calls are not counted */
   readonly meter?: RequestMeter;
+  /** The error for a request that cannot be decoded. @default INTERNAL, as in gRPC's libraries */
+  readonly malformed?: ((reason: string) => GrpcError) | undefined;
+  /** Largest request, bytes. @default that of all methods */
+  readonly requestBytesMax?: number;
 };
 
 /** The methods of a service by their names. */
 export type Service = Readonly<Record<string, Method>>;
 
-/** Describes a unary method, with the types of its messages. */
-export function unary<Q extends Fields, R extends Fields>(
-  request: MessageType<Q>,
-  response: MessageType<R>,
-  handle: (request: MessageOf<Q>, call: Call<Writable<R>>) => void,
-): UnaryMethod {
-  return { request, response, handle };
+/** The generated description of a method. */
+export interface MethodDefinition {
+  readonly name: string;
+  readonly requestType: MessageType;
+  readonly requestStream: boolean;
+  readonly responseType: MessageType;
+  readonly responseStream: boolean;
 }
 
-/** Describes a method that answers one request with many messages. */
-export function serverStreaming<Q extends Fields, R extends Fields>(
-  ...described: Parameters<typeof unary<Q, R>>
-): UnaryMethod {
-  return { ...unary(...described), sendsMany: true };
-}
-
-/** Describes a streaming method, with the types of its messages. */
-export function streaming<Q extends Fields, R extends Fields>(
-  request: MessageType<Q>,
-  response: MessageType<R>,
-  open: (call: Call<Writable<R>>) => MessageReceiver<MessageOf<Q>>,
-): StreamMethod {
-  return { request, response, open };
+/** The generated description of a service. */
+export interface ServiceDefinition {
+  readonly fullName: string;
+  readonly methods: Readonly<Record<string, MethodDefinition>>;
 }

@@ -76,7 +76,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
     apis: (backend) => [
-      ...apisOf(config, backend, deps.store),
+      ...apisOf(config, backend, deps.store, { recordBytesMax, log, meters, consoleLink }),
       adminServerOf(config, zooKeeper, backend),
     ],
     pages: (request, response, client) =>

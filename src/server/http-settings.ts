@@ -8,7 +8,7 @@ import type { Log } from '../base/log.js';
 import { etcdApi } from '../front/etcd/etcd-api.js';
 import type { StoreFile } from '../front/etcd/etcd-context.js';
 import type { Api, Backend } from '../front/grpc/api.js';
-import { quorateApi } from '../front/quorate/quorate-api.js';
+import { type QuorateOptions, quorateApi } from '../front/quorate/quorate-api.js';
 import { nodeClock } from '../transport/api/node-clock.js';
 import type { Certificates } from '../transport/clients/http-access.js';
 import { hostOf } from '../wire/bytes/addresses.js';
@@ -27,6 +27,7 @@ export function apisOf(
   config: ServerConfig,
   backend: Backend,
   storeFile: () => StoreFile | null,
+  options: QuorateOptions,
 ): readonly Api[] {
   const memory = memoryBudget(config.memoryBytesMax);
   const etcd = etcdApi(backend, {
@@ -40,7 +41,7 @@ export function apisOf(
     storage: etcdStorage,
     storeFile,
   });
-  return [etcd, quorateApi(backend, config.recordBytesMax)];
+  return [etcd, quorateApi(backend, options)];
 }
 
 /** The names of this server that HTTP requests may use. */

@@ -74,7 +74,8 @@ export async function callGrpc(
   const first = await call.next();
   call.close();
   // A watch of etcd is refused in a message.
-  if (first !== null) return !denial.test(String(first['cancel_reason']));
+  if (first !== null)
+    return !denial.test(String((first as { cancel_reason?: string }).cancel_reason));
   const { code, error } = await call.answer;
   return code !== 7 && code !== 16 && !denial.test(error);
 }

@@ -9,7 +9,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog as log } from '../../src/base/log.js';
+import { silentLog as log, silentLog } from '../../src/base/log.js';
 import { actions as consoleActions } from '../../src/front/console/actions.js';
 import { questions } from '../../src/front/console/console-front.js';
 import { etcdApi } from '../../src/front/etcd/etcd-api.js';
@@ -275,12 +275,21 @@ test('each operation is allowed to exactly those who have what it needs', () =>
     const { operator } = stage;
     const client = new EtcdClient(stage.address);
     using _ = { [Symbol.dispose]: () => client.close() };
-    const backend = { gate: {}, clock } as Backend;
+    const backend = {
+      gate: { logins: {} },
+      replica: { onAuthChanged: () => {} },
+      clock,
+    } as unknown as Backend;
     const all = new Map([
       ['The native protocol', nativeOperations(stage)],
       [
         'quorate.v1, by gRPC and JSON',
-        operationsOf(quorateApi(backend, 1), operations.quorateMethods, stage, client),
+        operationsOf(
+          quorateApi(backend, { log: silentLog }),
+          operations.quorateMethods,
+          stage,
+          client,
+        ),
       ],
       ["ZooKeeper's protocol", zooKeeperOperations(stage)],
       ['The console and metrics', consoleOperations(stage)],

@@ -11,7 +11,7 @@
 import { get } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Meters } from '../../src/base/meters.js';
-import * as messages from '../../src/front/etcd/etcd-messages.js';
+import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { firstContentMillis, startBrowser } from '../console/browser.js';
 import { play } from '../demo/scene.js';
@@ -125,8 +125,8 @@ async function inGroups(count: number, size: number, work: (n: number) => Promis
 async function request(client: EtcdClient, n: number): Promise<void> {
   const key = keyOf(n);
   const { code, error } = await (n % 2 === 0
-    ? client.call('KV/Put', [messages.PutRequest, messages.PutResponse], { key, value })
-    : client.call('KV/Range', [messages.RangeRequest, messages.RangeResponse], { key }));
+    ? client.call('KV/Put', [kvProto.PutRequest, kvProto.PutResponse], { key, value })
+    : client.call('KV/Range', [kvProto.RangeRequest, kvProto.RangeResponse], { key }));
   if (code !== 0) throw new Error(`a request has failed: ${code} ${error}`);
 }
 

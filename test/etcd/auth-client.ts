@@ -3,47 +3,49 @@
  */
 
 import * as assert from 'uvu/assert';
-import * as auth from '../../src/front/etcd/auth-messages.js';
-import * as messages from '../../src/front/etcd/etcd-messages.js';
+import * as authProto from '../../src/generated/etcdserverpb/auth.js';
+import * as clusterProto from '../../src/generated/etcdserverpb/cluster.js';
+import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
+import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
 import type { MessageType } from '../../src/grpc/protobuf.js';
 import { type Answer, EtcdClient } from './etcd-client.js';
 
-const { Empty, HeaderOnly } = messages;
+const { Empty, HeaderOnly } = kvProto;
 
 /** The types of the request and the response of each method. */
 export const methods = {
-  'KV/Range': [messages.RangeRequest, messages.RangeResponse],
-  'KV/Put': [messages.PutRequest, messages.PutResponse],
-  'KV/DeleteRange': [messages.DeleteRangeRequest, messages.DeleteRangeResponse],
-  'KV/Txn': [messages.TxnRequest, messages.TxnResponse],
-  'KV/Compact': [messages.CompactionRequest, HeaderOnly],
+  'KV/Range': [kvProto.RangeRequest, kvProto.RangeResponse],
+  'KV/Put': [kvProto.PutRequest, kvProto.PutResponse],
+  'KV/DeleteRange': [kvProto.DeleteRangeRequest, kvProto.DeleteRangeResponse],
+  'KV/Txn': [kvProto.TxnRequest, kvProto.TxnResponse],
+  'KV/Compact': [kvProto.CompactionRequest, HeaderOnly],
   // Their answers differ from cluster to cluster, and are not read.
   'Cluster/MemberList': [Empty, Empty],
   'Maintenance/Status': [Empty, Empty],
-  'Maintenance/Alarm': [messages.AlarmRequest, Empty],
-  'Watch/Watch': [messages.WatchRequest, messages.WatchResponse],
-  'Lease/LeaseGrant': [messages.LeaseGrantRequest, messages.LeaseGrantResponse],
-  'Lease/LeaseRevoke': [messages.LeaseRequest, HeaderOnly],
-  'Lease/LeaseKeepAlive': [messages.LeaseRequest, messages.LeaseKeepAliveResponse],
-  'Lease/LeaseTimeToLive': [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse],
-  'Lease/LeaseLeases': [Empty, messages.LeaseLeasesResponse],
+  'Maintenance/Alarm': [clusterProto.AlarmRequest, Empty],
+  'Watch/Watch': [kvProto.WatchRequest, kvProto.WatchResponse],
+  'Lease/LeaseGrant': [leaseProto.LeaseGrantRequest, leaseProto.LeaseGrantResponse],
+  'Lease/LeaseRevoke': [leaseProto.LeaseRequest, HeaderOnly],
+  'Lease/LeaseKeepAlive': [leaseProto.LeaseRequest, leaseProto.LeaseKeepAliveResponse],
+  'Lease/LeaseTimeToLive': [leaseProto.LeaseTimeToLiveRequest, leaseProto.LeaseTimeToLiveResponse],
+  'Lease/LeaseLeases': [Empty, leaseProto.LeaseLeasesResponse],
   'Auth/AuthEnable': [Empty, HeaderOnly],
   'Auth/AuthDisable': [Empty, HeaderOnly],
-  'Auth/AuthStatus': [Empty, auth.AuthStatusResponse],
-  'Auth/Authenticate': [auth.AuthenticateRequest, auth.AuthenticateResponse],
-  'Auth/UserAdd': [auth.UserAddRequest, HeaderOnly],
-  'Auth/UserGet': [auth.NameRequest, auth.RolesResponse],
-  'Auth/UserList': [Empty, auth.UserListResponse],
-  'Auth/UserDelete': [auth.NameRequest, HeaderOnly],
-  'Auth/UserChangePassword': [auth.UserChangePasswordRequest, HeaderOnly],
-  'Auth/UserGrantRole': [auth.UserGrantRoleRequest, HeaderOnly],
-  'Auth/UserRevokeRole': [auth.UserRevokeRoleRequest, HeaderOnly],
-  'Auth/RoleAdd': [auth.NameRequest, HeaderOnly],
-  'Auth/RoleGet': [auth.RoleRequest, auth.RoleGetResponse],
-  'Auth/RoleList': [Empty, auth.RolesResponse],
-  'Auth/RoleDelete': [auth.RoleRequest, HeaderOnly],
-  'Auth/RoleGrantPermission': [auth.RoleGrantPermissionRequest, HeaderOnly],
-  'Auth/RoleRevokePermission': [auth.RoleRevokePermissionRequest, HeaderOnly],
+  'Auth/AuthStatus': [Empty, authProto.AuthStatusResponse],
+  'Auth/Authenticate': [authProto.AuthenticateRequest, authProto.AuthenticateResponse],
+  'Auth/UserAdd': [authProto.UserAddRequest, HeaderOnly],
+  'Auth/UserGet': [authProto.NameRequest, authProto.RolesResponse],
+  'Auth/UserList': [Empty, authProto.UserListResponse],
+  'Auth/UserDelete': [authProto.NameRequest, HeaderOnly],
+  'Auth/UserChangePassword': [authProto.UserChangePasswordRequest, HeaderOnly],
+  'Auth/UserGrantRole': [authProto.UserGrantRoleRequest, HeaderOnly],
+  'Auth/UserRevokeRole': [authProto.UserRevokeRoleRequest, HeaderOnly],
+  'Auth/RoleAdd': [authProto.NameRequest, HeaderOnly],
+  'Auth/RoleGet': [authProto.RoleRequest, authProto.RoleGetResponse],
+  'Auth/RoleList': [Empty, authProto.RolesResponse],
+  'Auth/RoleDelete': [authProto.RoleRequest, HeaderOnly],
+  'Auth/RoleGrantPermission': [authProto.RoleGrantPermissionRequest, HeaderOnly],
+  'Auth/RoleRevokePermission': [authProto.RoleRevokePermissionRequest, HeaderOnly],
 } as const;
 
 /** The name of one of `methods`. */
@@ -57,7 +59,11 @@ export function bytes(text: string): Uint8Array {
 /** It is closed at the end of a `using` block. */
 export class AuthClient extends EtcdClient {
   ask(method: MethodName, request: object = {}): Promise<Answer<Record<string, unknown>>> {
-    return this.call(method, methods[method] as readonly [MessageType, MessageType], request);
+    return this.call(
+      method,
+      methods[method] as unknown as readonly [MessageType, MessageType<Record<string, unknown>>],
+      request,
+    );
   }
 
   /** The error of a call without etcd's prefix, or `ok`. */

@@ -216,6 +216,7 @@ function comparable(answer: unknown): string {
   return JSON.stringify(answer, (name, value: unknown) => {
     if (['cluster_id', 'member_id', 'raft_term', 'token'].includes(name)) return undefined;
     if (name === 'TTL') return Math.sign(Number(value));
+    if (typeof value === 'bigint') return String(value);
     if (name === 'leases' || name === 'keys') return (value as []).map(comparable).toSorted();
     return value instanceof Uint8Array ? Buffer.from(value).toString() : value;
   });

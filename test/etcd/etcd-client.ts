@@ -3,8 +3,8 @@
  */
 
 import * as http2 from 'node:http2';
-import type { Fields, MessageOf, MessageType, Writable } from '../../src/grpc/protobuf.js';
-import { decode, ProtobufWriter } from '../../src/grpc/protobuf.js';
+import type { MessageType, Writable } from '../../src/grpc/protobuf.js';
+import { decode, encode } from '../../src/grpc/protobuf.js';
 
 /** How a call ended. */
 export interface Answer<T> {
@@ -27,7 +27,6 @@ export class EtcdClient {
   token: string | undefined;
   headers: Readonly<Record<string, string>> = {};
   readonly #session: http2.ClientHttp2Session;
-  readonly #writer = new ProtobufWriter();
 
   /** @param address `host:port` */
   constructor(address: string) {
@@ -43,23 +42,23 @@ export class EtcdClient {
    * Makes a call with one request. @param method such as `KV/Range`
    * @param name of the package of its service
    */
-  async call<Q extends Fields, R extends Fields>(
+  async call<Q, R>(
     method: string,
     types: readonly [MessageType<Q>, MessageType<R>],
     request: Writable<Q>,
     name = 'etcdserverpb',
-  ): Promise<Answer<MessageOf<R>>> {
+  ): Promise<Answer<R>> {
     const call = this.open(method, types, { isUnary: true, name });
     call.send(request);
     return call.answer;
   }
 
   /** Opens a call. `isUnary`: it ends with its first request. */
-  open<Q extends Fields, R extends Fields>(
+  open<Q, R>(
     method: string,
     [requestType, responseType]: readonly [MessageType<Q>, MessageType<R>],
     { isUnary = false, name = 'etcdserverpb' } = {},
-  ): OpenCall<Writable<Q>, MessageOf<R>> {
+  ): OpenCall<Writable<Q>, R> {
     const stream = this.#session.request({
       ':method': 'POST',
       ':path': `/${name}.${method}`,
@@ -68,7 +67,7 @@ export class EtcdClient {
       ...this.headers,
       ...(this.token !== undefined && { token: this.token }),
     });
-    const messages: MessageOf<R>[] = [];
+    const messages: R[] = [];
     let taken = 0;
     let wake: () => void = () => undefined;
     let rest = Buffer.alloc(0);
@@ -97,7 +96,7 @@ export class EtcdClient {
       wake();
     });
     stream.on('error', () => undefined);
-    const answer = new Promise<Answer<MessageOf<R>>>((resolve) => {
+    const answer = new Promise<Answer<R>>((resolve) => {
       stream.on('close', () => {
         isOver = true;
         wake();
@@ -107,13 +106,13 @@ export class EtcdClient {
       });
     });
     const send = (request: Writable<Q>): void => {
-      const framed = this.#writer.encode(requestType, request, 5);
+      const framed = encode(requestType, request, new Uint8Array(5));
       framed[0] = 0;
       Buffer.from(framed.buffer, framed.byteOffset).writeUInt32BE(framed.length - 5, 1);
       if (isUnary) stream.end(framed);
       else stream.write(framed);
     };
-    const next = async (): Promise<MessageOf<R> | null> => {
+    const next = async (): Promise<R | null> => {
       while (taken === messages.length && !isOver) {
         await new Promise<void>((resolve) => {
           wake = resolve;

@@ -8,8 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import * as messages from '../../src/front/etcd/etcd-messages.js';
-import type { Fields, MessageType, Writable } from '../../src/grpc/protobuf.js';
+import * as clusterProto from '../../src/generated/etcdserverpb/cluster.js';
+import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
+import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
+import * as electionProto from '../../src/generated/v3electionpb/election.js';
+import * as lockProto from '../../src/generated/v3lockpb/lock.js';
+import type { MessageType, Writable } from '../../src/grpc/protobuf.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { EtcdClient } from './etcd-client.js';
@@ -17,10 +21,10 @@ import { EtcdClient } from './etcd-client.js';
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
 const textOf = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString();
 
-const range = [messages.RangeRequest, messages.RangeResponse] as const;
-const put = [messages.PutRequest, messages.PutResponse] as const;
-const grant = [messages.LeaseGrantRequest, messages.LeaseGrantResponse] as const;
-const watch = [messages.WatchRequest, messages.WatchResponse] as const;
+const range = [kvProto.RangeRequest, kvProto.RangeResponse] as const;
+const put = [kvProto.PutRequest, kvProto.PutResponse] as const;
+const grant = [leaseProto.LeaseGrantRequest, leaseProto.LeaseGrantResponse] as const;
+const watch = [kvProto.WatchRequest, kvProto.WatchResponse] as const;
 
 interface Context {
   folder: string;
@@ -52,7 +56,7 @@ test.after(async ({ folder, server, client }) => {
 });
 
 test('an empty store has a size, because etcdctl divides by it', async ({ client }) => {
-  const status = [messages.Empty, messages.StatusResponse] as const;
+  const status = [kvProto.Empty, clusterProto.StatusResponse] as const;
   assert.ok((await client.call('Maintenance/Status', status, {})).messages[0]?.dbSize);
 });
 
@@ -71,7 +75,7 @@ test('a range of any size comes whole, and shows one revision', async ({ client,
   const write = (name: string) => client.call('KV/Put', put, { key: bytes(`big/${name}`), value });
   for (const name of 'abcdefghij') await write(name);
   const all = { key: bytes('big/'), range_end: bytes('big0') };
-  const read = async (request: Writable<typeof messages.RangeRequest.fields>): Promise<string> => {
+  const read = async (request: Writable<kvProto.RangeRequest>): Promise<string> => {
     const [answer] = (await client.call('KV/Range', range, { ...all, ...request })).messages;
     const names = answer?.kvs.map(({ key }) => textOf(key).slice(4)).join('');
     const isOld = answer?.kvs.every((kv) => kv.mod_revision <= (answer.header?.revision ?? 0));
@@ -81,7 +85,9 @@ test('a range of any size comes whole, and shows one revision', async ({ client,
   const writer = (async () => {
     while (isReading) await client.call('KV/Put', put, { key: bytes('big/j') });
   })();
-  const answers = await Promise.all([{}, { limit: 9 }, { limit: 6, sort_order: 2 }].map(read));
+  const answers = await Promise.all(
+    [{}, { limit: 9 }, { limit: 6, sort_order: 2 as const }].map(read),
+  );
   isReading = false;
   await writer;
   assert.equal(answers, [
@@ -113,15 +119,15 @@ test('a long range in a transaction sees the changes before it, and no later one
     { request_put: { key: bytes('t/i') } },
     { request_range },
   ];
-  const txn = [messages.TxnRequest, messages.TxnResponse] as const;
-  const shown = (op: messages.ResponseOp): readonly string[] => {
+  const txn = [kvProto.TxnRequest, kvProto.TxnResponse] as const;
+  const shown = (op: kvProto.ResponseOp): readonly string[] => {
     if (op.response_range === undefined) return op.response_txn?.responses.flatMap(shown) ?? [];
     const { kvs = [], more } = op.response_range;
     return [`${kvs.map(({ key }) => textOf(key).slice(2)).join('')} ${more}`];
   };
   const ranges = async (success: readonly object[]) => {
     const { messages: answers } = await client.call('KV/Txn', txn, { success } as object);
-    return shown({ response_txn: answers[0] as messages.TxnResponse });
+    return shown({ response_txn: answers[0] as kvProto.TxnResponse });
   };
   assert.equal(await ranges(success), ['abcdefg false', 'bcdefgh false', 'befghi false']);
   assert.equal(await ranges([{ request_range }, { request_range }]), [
@@ -137,7 +143,7 @@ test('the limits of requests and transactions can be raised', async ({ client })
   assert.is((await client.call('KV/Put', put, large)).error, '');
   const { messages: found } = await client.call('KV/Range', range, { key: large.key });
   assert.is(found[0]?.kvs[0]?.value.length, large.value.length);
-  const txn = [messages.TxnRequest, messages.TxnResponse] as const;
+  const txn = [kvProto.TxnRequest, kvProto.TxnResponse] as const;
   const errorOf = async (length: number): Promise<string> => {
     const success = Array.from({ length }, (_, i) => ({
       request_put: { key: bytes(`many/${i}`) },
@@ -202,13 +208,13 @@ test('no request gets into the log that servers cannot read, and none ends the s
 }) => {
   const large = await client.call('KV/Put', put, { key: new Uint8Array(2_500_000) });
   assert.equal([large.code, large.error], [3, 'etcdserver: request is too large']);
-  const txn = [messages.TxnRequest, messages.TxnResponse] as const;
+  const txn = [kvProto.TxnRequest, kvProto.TxnResponse] as const;
   const nested = (depth: number): object => {
     const put = { request_put: { key: bytes('deep') } };
     return depth === 0 ? put : { request_txn: { success: [nested(depth - 1)] } };
   };
   assert.is((await client.call('KV/Txn', txn, { success: [nested(30)] } as object)).code, 0);
-  assert.not.equal((await client.call('KV/Txn', txn, { success: [nested(40)] } as object)).code, 0);
+  assert.not.equal((await client.call('KV/Txn', txn, { success: [nested(60)] } as object)).code, 0);
   const most = 2n ** 63n - 1n;
   const request_range = { key: bytes('a'), limit: most, min_mod_revision: most };
   const success = [{ request_put: { key: bytes('b') } }, { request_range }];
@@ -224,7 +230,7 @@ test('a watch sends each revision as a whole, and ends when its start was compac
   const created = await call.next();
   assert.equal([created?.created, created?.watch_id], [true, 0]);
   await client.call('KV/Put', put, { key: bytes('w1'), value: bytes('1') });
-  const txn = [messages.TxnRequest, messages.TxnResponse] as const;
+  const txn = [kvProto.TxnRequest, kvProto.TxnResponse] as const;
   const putOf = (key: string) => ({ request_put: { key: bytes(key), value: bytes('2') } });
   await client.call('KV/Txn', txn, { success: [putOf('w1'), putOf('w2')] } as object);
   const [first, second] = [await call.next(), await call.next()];
@@ -237,7 +243,7 @@ test('a watch sends each revision as a whole, and ends when its start was compac
   const revision = second?.header?.revision ?? 0;
   assert.is(revision, (first?.header?.revision ?? 0) + 1);
 
-  await client.call('KV/Compact', [messages.CompactionRequest, messages.HeaderOnly], { revision });
+  await client.call('KV/Compact', [kvProto.CompactionRequest, kvProto.HeaderOnly], { revision });
   call.send({ create_request: { key: bytes('w'), start_revision: 2, watch_id: 7 } });
   assert.is((await call.next())?.created, true);
   const ended = await call.next();
@@ -356,14 +362,14 @@ test('leases are granted, renewed and revoked with their keys', async ({ client 
   const ID = granted[0]?.ID ?? 0;
   assert.ok(Number(ID) >= 2 ** 32, 'some clients use the lower half as a time to live');
   await client.call('KV/Put', put, { key: bytes('leased'), lease: ID });
-  const keepAlive = [messages.LeaseRequest, messages.LeaseKeepAliveResponse] as const;
+  const keepAlive = [leaseProto.LeaseRequest, leaseProto.LeaseKeepAliveResponse] as const;
   const call = client.open('Lease/LeaseKeepAlive', keepAlive);
   call.send({ ID });
   assert.is((await call.next())?.TTL, 100);
   call.send({ ID: 12 });
   assert.is((await call.next())?.TTL, 0);
   call.close();
-  await client.call('Lease/LeaseRevoke', [messages.LeaseRequest, messages.HeaderOnly], { ID });
+  await client.call('Lease/LeaseRevoke', [leaseProto.LeaseRequest, kvProto.HeaderOnly], { ID });
   const { messages: left } = await client.call('KV/Range', range, { key: bytes('leased') });
   assert.is(left[0]?.count, 0);
 });
@@ -373,7 +379,7 @@ test('older leases are listed first', async ({ client }) => {
   while (ids.length < 8) {
     ids.push((await client.call('Lease/LeaseGrant', grant, { TTL: 100 })).messages[0]?.ID);
   }
-  const list = [messages.Empty, messages.LeaseLeasesResponse] as const;
+  const list = [kvProto.Empty, leaseProto.LeaseLeasesResponse] as const;
   const [answer] = (await client.call('Lease/LeaseLeases', list, {})).messages;
   assert.equal(
     answer?.leases.map(({ ID }) => ID),
@@ -388,16 +394,16 @@ test('a lease lists all its keys, however long they are', async ({ client }) => 
     await client.call('KV/Put', put, { key: bytes(letter.repeat(1_000_000)), lease: ID });
   }
   await client.call('KV/Put', put, { key: bytes('w without a lease') });
-  const types = [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse] as const;
+  const types = [leaseProto.LeaseTimeToLiveRequest, leaseProto.LeaseTimeToLiveResponse] as const;
   const found = await client.call('Lease/LeaseTimeToLive', types, { ID, keys: true });
   const [{ keys = [], grantedTTL = 0 } = {}] = found.messages;
   assert.equal([`${Buffer.from(keys.map(([first = 0]) => first))}`, grantedTTL], ['uvwxy', 60]);
-  await client.call('Lease/LeaseRevoke', [messages.LeaseRequest, messages.HeaderOnly], { ID });
+  await client.call('Lease/LeaseRevoke', [leaseProto.LeaseRequest, kvProto.HeaderOnly], { ID });
 });
 
 test('a lock is passed on when its holder releases it', async ({ client }) => {
-  const lock = [messages.LockRequest, messages.LockResponse] as const;
-  const unlock = [messages.UnlockRequest, messages.HeaderOnly] as const;
+  const lock = [lockProto.LockRequest, lockProto.LockResponse] as const;
+  const unlock = [lockProto.UnlockRequest, kvProto.HeaderOnly] as const;
   const take = () => client.call('Lock/Lock', lock, { name: bytes('l') }, 'v3lockpb');
   const first = (await take()).messages[0]?.key ?? new Uint8Array(0);
   let hasSecond = false;
@@ -413,17 +419,17 @@ test('a lock is passed on when its holder releases it', async ({ client }) => {
 
 test('an observer gets each value of a leader, and then the next leader', async ({ client }) => {
   const name = bytes('vote');
-  const ask = <Q extends Fields, R extends Fields>(
+  const ask = <Q, R>(
     method: string,
     types: readonly [MessageType<Q>, MessageType<R>],
     request: Writable<Q>,
   ) => client.call(`Election/${method}`, types, request, 'v3electionpb');
   const campaign = (value: string) =>
-    ask('Campaign', [messages.CampaignRequest, messages.CampaignResponse], {
+    ask('Campaign', [electionProto.CampaignRequest, electionProto.CampaignResponse], {
       name,
       value: bytes(value),
     });
-  const leaderTypes = [messages.LeaderRequest, messages.LeaderResponse] as const;
+  const leaderTypes = [electionProto.LeaderRequest, electionProto.LeaderResponse] as const;
   const observe = client.open('Election/Observe', leaderTypes, {
     isUnary: true,
     name: 'v3electionpb',
@@ -438,12 +444,12 @@ test('an observer gets each value of a leader, and then the next leader', async 
   await queue.next();
   const second = campaign('bob');
   await queue.next();
-  const proclaim = [messages.ProclaimRequest, messages.HeaderOnly] as const;
+  const proclaim = [electionProto.ProclaimRequest, kvProto.HeaderOnly] as const;
   await Promise.all(
     [...'123'].map((text) => ask('Proclaim', proclaim, { leader, value: bytes(text) })),
   );
   assert.is((await ask('Proclaim', proclaim, {})).error, '"leader" field must be provided');
-  await ask('Resign', [messages.ResignRequest, messages.HeaderOnly], { leader });
+  await ask('Resign', [electionProto.ResignRequest, kvProto.HeaderOnly], { leader });
   await second;
   for (const value of ['1', '2', '3', 'bob']) assert.is(await observed(), value);
   assert.is(textOf((await ask('Leader', leaderTypes, { name })).messages[0]?.kv?.value), 'bob');

@@ -11,7 +11,7 @@ import { LongRanges } from '../../src/front/etcd/long-ranges.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
 
 function keepAliveOf(context: EtcdContext): StreamMethod {
-  return leaseService(context, new LongRanges(context))['LeaseKeepAlive'] as StreamMethod;
+  return leaseService(context, new LongRanges(context)).leaseKeepAlive as unknown as StreamMethod;
 }
 
 test('a renewal shows the revision from before it, and the term from after it', () => {

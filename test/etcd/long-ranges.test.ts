@@ -6,12 +6,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { lengthOf } from '../../src/base/join-bytes.js';
 import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
-import { RangeResponse } from '../../src/front/etcd/etcd-messages.js';
 import { keyValue } from '../../src/front/etcd/key-requests.js';
 import { LongRanges } from '../../src/front/etcd/long-ranges.js';
+import { RangeResponse } from '../../src/generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../src/grpc/grpc-status.js';
 import type { Call, ReplyPart } from '../../src/grpc/methods.js';
-import { decode, ProtobufWriter } from '../../src/grpc/protobuf.js';
+import { decode, encode } from '../../src/grpc/protobuf.js';
 import { wholeRange } from '../../src/machine/commands/built-commands.js';
 import type { RangeOp } from '../../src/machine/commands/key-commands.js';
 import { Bench, text } from '../machine/fixtures.js';
@@ -83,7 +83,7 @@ class Client {
   }
 
   encodePart(part: object): ReplyPart {
-    return new ProtobufWriter().encodeParts(RangeResponse, part);
+    return [encode(RangeResponse, part)];
   }
 
   end(): void {

@@ -14,7 +14,11 @@
 
 import type { LeaseId } from '../../src/base/lease-id.js';
 import type { Rng } from '../../src/base/rng.js';
-import * as messages from '../../src/front/etcd/etcd-messages.js';
+import * as clusterProto from '../../src/generated/etcdserverpb/cluster.js';
+import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
+import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
+import * as electionProto from '../../src/generated/v3electionpb/election.js';
+import * as lockProto from '../../src/generated/v3lockpb/lock.js';
 import type { MessageType } from '../../src/grpc/protobuf.js';
 import type { Answer, EtcdClient } from './etcd-client.js';
 
@@ -26,25 +30,25 @@ export interface RandomCall {
 }
 
 const types = {
-  'KV/Range': [messages.RangeRequest, messages.RangeResponse],
-  'KV/Put': [messages.PutRequest, messages.PutResponse],
-  'KV/DeleteRange': [messages.DeleteRangeRequest, messages.DeleteRangeResponse],
-  'KV/Txn': [messages.TxnRequest, messages.TxnResponse],
-  'KV/Compact': [messages.CompactionRequest, messages.HeaderOnly],
-  'Lease/LeaseGrant': [messages.LeaseGrantRequest, messages.LeaseGrantResponse],
-  'Lease/LeaseRevoke': [messages.LeaseRequest, messages.HeaderOnly],
-  'Lease/LeaseKeepAlive': [messages.LeaseRequest, messages.LeaseKeepAliveResponse],
-  'Lease/LeaseTimeToLive': [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse],
-  'Lease/LeaseLeases': [messages.Empty, messages.LeaseLeasesResponse],
-  'Lock/Lock': [messages.LockRequest, messages.LockResponse],
-  'Lock/Unlock': [messages.UnlockRequest, messages.HeaderOnly],
-  'Election/Campaign': [messages.CampaignRequest, messages.CampaignResponse],
-  'Election/Proclaim': [messages.ProclaimRequest, messages.HeaderOnly],
-  'Election/Leader': [messages.LeaderRequest, messages.LeaderResponse],
-  'Election/Resign': [messages.ResignRequest, messages.HeaderOnly],
-  'Maintenance/Alarm': [messages.AlarmRequest, messages.AlarmResponse],
-  'Maintenance/HashKV': [messages.HashKVRequest, messages.HashResponse],
-  'Maintenance/Status': [messages.Empty, messages.StatusResponse],
+  'KV/Range': [kvProto.RangeRequest, kvProto.RangeResponse],
+  'KV/Put': [kvProto.PutRequest, kvProto.PutResponse],
+  'KV/DeleteRange': [kvProto.DeleteRangeRequest, kvProto.DeleteRangeResponse],
+  'KV/Txn': [kvProto.TxnRequest, kvProto.TxnResponse],
+  'KV/Compact': [kvProto.CompactionRequest, kvProto.HeaderOnly],
+  'Lease/LeaseGrant': [leaseProto.LeaseGrantRequest, leaseProto.LeaseGrantResponse],
+  'Lease/LeaseRevoke': [leaseProto.LeaseRequest, kvProto.HeaderOnly],
+  'Lease/LeaseKeepAlive': [leaseProto.LeaseRequest, leaseProto.LeaseKeepAliveResponse],
+  'Lease/LeaseTimeToLive': [leaseProto.LeaseTimeToLiveRequest, leaseProto.LeaseTimeToLiveResponse],
+  'Lease/LeaseLeases': [kvProto.Empty, leaseProto.LeaseLeasesResponse],
+  'Lock/Lock': [lockProto.LockRequest, lockProto.LockResponse],
+  'Lock/Unlock': [lockProto.UnlockRequest, kvProto.HeaderOnly],
+  'Election/Campaign': [electionProto.CampaignRequest, electionProto.CampaignResponse],
+  'Election/Proclaim': [electionProto.ProclaimRequest, kvProto.HeaderOnly],
+  'Election/Leader': [electionProto.LeaderRequest, electionProto.LeaderResponse],
+  'Election/Resign': [electionProto.ResignRequest, kvProto.HeaderOnly],
+  'Maintenance/Alarm': [clusterProto.AlarmRequest, clusterProto.AlarmResponse],
+  'Maintenance/HashKV': [clusterProto.HashKVRequest, clusterProto.HashResponse],
+  'Maintenance/Status': [kvProto.Empty, clusterProto.StatusResponse],
 } as unknown as Readonly<Record<string, readonly [MessageType, MessageType]>>;
 
 const packages: Readonly<Record<string, string>> = { Lock: 'v3lockpb', Election: 'v3electionpb' };

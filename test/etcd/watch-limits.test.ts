@@ -6,14 +6,17 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../src/base/units.js';
 import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
-import type { Response } from '../../src/front/etcd/watch-responses.js';
 import { watchService } from '../../src/front/etcd/watch-service.js';
-import { type Guard, guarded } from '../../src/front/grpc/guarded-calls.js';
+import { type Guard, serviceOf } from '../../src/front/grpc/guarded-calls.js';
+import { WatchDefinition, type WatchResponse } from '../../src/generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../src/grpc/grpc-status.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
+import type { Writable } from '../../src/grpc/protobuf.js';
 import type { WatchListener } from '../../src/replica/api.js';
 import { put, txn } from '../machine/key-ops.js';
 import { WatchStage } from '../replica/watch-stage.js';
+
+type Response = Writable<WatchResponse>;
 
 const nothing = (): void => undefined;
 
@@ -38,9 +41,9 @@ function server(watchMemoryMax: number, responseBytesMax?: number) {
     decide: () => null,
     limits: { watchFault: () => null },
   };
-  const guard = { gate, rules: { Watch: 'itself' } } as unknown as Guard;
+  const guard = { gate } as unknown as Guard;
   const unguarded = watchService({ ...context, gate } as unknown as EtcdContext);
-  const { service } = guarded(guard, { service: unguarded });
+  const [service] = Object.values(serviceOf(guard, WatchDefinition, unguarded));
   const method = service?.['Watch'] as StreamMethod;
   return { stage, open: () => open(method) };
 }

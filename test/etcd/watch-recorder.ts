@@ -4,12 +4,12 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { WatchRequest, WatchResponse } from '../../src/front/etcd/etcd-messages.js';
-import type { ValueOf, Writable } from '../../src/grpc/protobuf.js';
+import { WatchRequest, WatchResponse } from '../../src/generated/etcdserverpb/kv.js';
+import type { Writable } from '../../src/grpc/protobuf.js';
 import type { EtcdClient, OpenCall } from './etcd-client.js';
 
-type Request = Writable<typeof WatchRequest.fields>;
-type Response = ValueOf<typeof WatchResponse>;
+type Request = Writable<WatchRequest>;
+type Response = WatchResponse;
 
 export class WatchRecorder {
   /** Number of responses that were fragments. */

@@ -21,7 +21,7 @@ test('a server that cannot catch up begins no watch, and sends the client to ano
   const sent: object[] = [];
   const send = (response: object): number => sent.push(response);
   const call = { send, fail: send, onDrained: nothing, setPaused: nothing };
-  const method = watchService(context as unknown as EtcdContext)['Watch'] as StreamMethod;
+  const method = watchService(context as unknown as EtcdContext).watch as unknown as StreamMethod;
   method.open(call as unknown as Call<never>).message({ create_request: {} } as never);
   // After `no leader`, Go's client would give up its watches.
   assert.equal(sent, [{ code: 14, message: 'etcdserver: server stopped' }]);

@@ -10,8 +10,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
-import { unary } from '../../src/grpc/methods.js';
-import { MessageType } from '../../src/grpc/protobuf.js';
+import { Empty } from '../../src/generated/etcdserverpb/kv.js';
+import type { Call } from '../../src/grpc/methods.js';
 import { frameType } from '../../src/http2/frames.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
@@ -58,8 +58,11 @@ test('floods are ended, and then only their host has to wait', () =>
   }));
 
 test('unfinished requests have a memory limit', async () => {
-  const Empty = new MessageType({});
-  const Put = unary(Empty, Empty, (_, call) => call.reply({}));
+  const Put = {
+    request: Empty,
+    response: Empty,
+    handle: (_: never, call: Call<Empty>) => call.reply({}),
+  };
   const api = { services: { 'etcdserverpb.KV': { Put } }, isStrict: false };
   const shared = { clock: nodeClock, log: silentLog };
   const front = new GrpcFront({

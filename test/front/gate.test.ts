@@ -10,17 +10,11 @@ import { silentLog } from '../../src/base/log.js';
 import { type Credentials, Gate, Pass } from '../../src/front/base/gate.js';
 import { LocalState } from '../../src/front/base/local-state.js';
 import { ServerSession } from '../../src/front/base/server-session.js';
-import { guarded } from '../../src/front/grpc/guarded-calls.js';
+import { serviceOf } from '../../src/front/grpc/guarded-calls.js';
 import { NativeAccess } from '../../src/front/native/native-access.js';
+import { Empty } from '../../src/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../src/grpc/grpc-status.js';
-import {
-  type Call,
-  type StreamMethod,
-  streaming,
-  type UnaryMethod,
-  unary,
-} from '../../src/grpc/methods.js';
-import { MessageType } from '../../src/grpc/protobuf.js';
+import type { Call, Method, StreamMethod, UnaryMethod } from '../../src/grpc/methods.js';
 import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
@@ -153,15 +147,29 @@ test('a server that is behind accepts a new token and a new permission', () => {
   assert.is(admitted(second, token), 'as "ann"');
 });
 
+/** A protected method that needs root. */
+function forRoot(
+  gate: Gate,
+  own: { handle?(request: never, call: Call<Empty>): void; open?(call: Call<Empty>): object },
+): Method {
+  const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
+  const types = { requestType: Empty, responseType: Empty };
+  const one = { name: 'One', ...types, requestStream: false, responseStream: false };
+  const handlers = { one: { rule: 'root', ...own } } as never;
+  const services = serviceOf(
+    { gate, protocol: 'etcd', errorOf },
+    { fullName: 'own', methods: { one } },
+    handlers,
+  );
+  return services['own']?.['One'] as Method;
+}
+
 test('a read is not answered if its barrier brings the end of its permission', () => {
   const cluster = new Cluster();
   const gate = cluster.server();
-  const Empty = new MessageType({});
-  const Read = unary(Empty, Empty, (_request, call) => gate.local.catchUp(() => call.reply({})));
-  const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
-  const method = guarded({ gate, protocol: 'etcd', rules: {}, errorOf }, { own: { Read } })[
-    'own'
-  ]?.['Read'];
+  const method = forRoot(gate, {
+    handle: (_request, call) => gate.local.catchUp(() => call.reply({})),
+  });
   const answers: string[] = [];
   const read = (client: Credentials['client']): void => {
     const before = answers.length;
@@ -189,13 +197,12 @@ test('a read that times out is not denied by the permissions of a server that is
   const answerTo = (code: number): string => {
     const cluster = new Cluster();
     const gate = cluster.server();
-    const Empty = new MessageType({});
-    const Read = unary(Empty, Empty, (_request, call) => {
-      cluster.log.push(enable);
-      gate.local.catchUp(() => call.fail({ code, message: 'its own error' }));
-    });
-    const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
-    const { own } = guarded({ gate, protocol: 'etcd', rules: {}, errorOf }, { own: { Read } });
+    const method = forRoot(gate, {
+      handle: (_request, call) => {
+        cluster.log.push(enable);
+        gate.local.catchUp(() => call.fail({ code, message: 'its own error' }));
+      },
+    }) as UnaryMethod;
     const call = {
       client: {},
       answer: '',
@@ -204,7 +211,6 @@ test('a read that times out is not denied by the permissions of a server that is
       fail: ({ message: answer }: { message: string }) =>
         Object.assign(call, { answer, isOver: true }),
     };
-    const method = own?.['Read'] as UnaryMethod;
     method.handle({} as never, call as unknown as Call<never>);
     return call.answer;
   };
@@ -253,17 +259,14 @@ test('a method cannot resume its stream while a request waits for its check', ()
   const gate = new Cluster().server();
   gate.local.catchUp = () => undefined;
   gate.replica.onAuthChanged = () => () => undefined;
-  const Empty = new MessageType({});
   let resume = (): void => assert.unreachable();
   const nothing = (): void => undefined;
-  const Talk = streaming(Empty, Empty, (call) => {
-    resume = () => call.setPaused(false);
-    return { message: nothing, ended: nothing, cancelled: nothing };
+  const method = forRoot(gate, {
+    open: (call) => {
+      resume = () => call.setPaused(false);
+      return { message: nothing, ended: nothing, cancelled: nothing };
+    },
   });
-  const errorOf = () => ({ code: 0, message: '' });
-  const method = guarded({ gate, protocol: 'etcd', rules: {}, errorOf }, { own: { Talk } })[
-    'own'
-  ]?.['Talk'];
   const pauses: boolean[] = [];
   const call = { client: {}, setPaused: (isPaused: boolean) => pauses.push(isPaused) };
   (method as StreamMethod).open(call as unknown as Call<never>).message({} as never);

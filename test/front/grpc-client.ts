@@ -5,8 +5,8 @@
 import * as grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 
-/** The definitions in docs/quorate.proto. */
-export const definitions = loadSync('docs/quorate.proto', {
+/** The definitions in src/proto/quorate/v1/quorate.proto. */
+export const definitions = loadSync('src/proto/quorate/v1/quorate.proto', {
   keepCase: true,
   longs: Number,
   defaults: true,

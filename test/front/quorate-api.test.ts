@@ -7,19 +7,20 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { loadFileDescriptorSetFromBuffer, type PackageDefinition } from '@grpc/proto-loader';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import {
-  bytes as bytesField,
-  int,
-  MessageType,
-  ProtobufWriter,
-  string,
-} from '../../src/grpc/protobuf.js';
-import { ReflectionRequest, ReflectionResponse } from '../../src/grpc/reflection.js';
+  HealthCheckRequest,
+  HealthCheckResponse,
+} from '../../src/generated/grpc/health/v1/health.js';
+import {
+  ReflectionRequest,
+  ReflectionResponse,
+} from '../../src/generated/grpc/reflection/v1/reflection.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
@@ -56,7 +57,7 @@ test('records are appended, read, followed and trimmed', async () => {
   const follow = client.listen('Follow', { stream, key: 'k' })[Symbol.asyncIterator]();
   assert.is((await follow.next()).value.next_seq, 1);
   const first = await client.call('Append', { stream, records: [bytes('a'), bytes('b')] });
-  assert.equal(first, { first_seq: 1, last_seq: 2 });
+  assert.equal([first.first_seq, first.last_seq], [1, 2]);
   await client.call('Append', { stream, records: [bytes('c')], key: 'k', expect_seq: 3 });
   let followed: Message;
   do followed = (await follow.next()).value;
@@ -73,9 +74,9 @@ test('records are appended, read, followed and trimmed', async () => {
 
 test('an idempotency key is the same one as in the library', async () => {
   const stream = 'once';
-  await library.append('a', { stream, idempotencyKey: 'order 1' });
+  const { index, term } = await library.append('a', { stream, idempotencyKey: 'order 1' });
   const request = { stream, records: [bytes('a')], idempotency_key: 'order 1' };
-  assert.equal(await client.call('Append', request), { first_seq: 1, last_seq: 1 });
+  assert.equal(await client.call('Append', request), { first_seq: 1, last_seq: 1, index, term });
   const put = { key: bytes('once'), value: bytes('1'), idempotency_key: 'order 1' };
   assert.equal(await client.call('Put', put), await client.call('Put', put));
   assert.is((await library.get('once'))?.version, 1);
@@ -99,7 +100,7 @@ test('a pipeline keeps its order, and slows down a client that is too fast', asy
 test('an error ends a pipeline after the answers before it', async () => {
   for (const [wrong, failure] of [
     [{ expect_seq: 99 }, 'ABORTED CONFLICT 3'],
-    [{ delay_millis: -1 }, 'INVALID_ARGUMENT BAD_REQUEST'],
+    [{ idempotency_key: 'a\nb' }, 'INVALID_ARGUMENT BAD_REQUEST'],
   ] as const) {
     const pipeline = client.pipeline();
     const answers: number[] = [];
@@ -297,10 +298,10 @@ test('wrong requests are refused, and the server goes on', async () => {
     ['Append', { records: [Buffer.alloc(1_100_000)] }, 'TOO_LARGE'],
     ['Append', { stream: 's'.repeat(70_000), records: [key] }],
     ['Append', { records: [key], fence: { key } }],
-    ['Read', { from_seq: -1 }],
+    ['Read', { from_seq: '18446744073709551615' }],
     ['Read', { limit: '9223372036854775807' }],
     ['Trim', {}],
-    ['Acknowledge', { stream: 's', group: 'g', lease: 1, seqs: [-1] }],
+    ['Acknowledge', { stream: 's', group: 'g', lease: 1, seqs: ['18446744073709551615'] }],
     ['Put', {}],
     ['Put', { key, idempotency_key: 'a\nb' }],
     ['Put', { key: Buffer.alloc(300_000), idempotency_key: 'a' }],
@@ -318,7 +319,7 @@ test('wrong requests are refused, and the server goes on', async () => {
     assert.is(await client.failure(name, request), `INVALID_ARGUMENT ${code}`, `${at}: ${name}`);
   }
   const status = await client.call('Status');
-  assert.equal([status.server, status.leader], ['server1', 'server1']);
+  assert.equal([status.self.name, status.leader.name], ['server1', 'server1']);
   const { members } = await client.call('Members');
   assert.equal([members[0].role, members[0].addresses], ['voter', [address]]);
 });
@@ -332,7 +333,7 @@ test('curl appends and follows, as text or base64', async () => {
     });
   const stream = 'curl';
   const appended = await post('append?text', { stream, records: ['héllo'] });
-  assert.equal(await appended.json(), { first_seq: '1', last_seq: '1' });
+  assert.match(await appended.text(), /^\{"first_seq":"1","last_seq":"1","index":"\d+",/);
   assert.match(await (await post('read', { stream })).text(), bytes('héllo').toString('base64'));
   const stop = new AbortController();
   const lines = (await post('follow?text', { stream, fromSeq: 1 }, stop.signal)).body?.getReader();
@@ -366,7 +367,7 @@ function shapes(all: PackageDefinition): object {
         const type = field.typeName.split('.').at(-1) || field.type;
         return `${field.label} ${type} ${field.name} = ${field.number}`;
       });
-      return [name, [fields, one.type.oneofDecl.map(({ name }: Message) => name)]];
+      return [name, fields.toSorted()];
     }
     const methods = Object.values(one).map((method: Message) => {
       const { path, requestStream, requestType, responseStream, responseType } = method;
@@ -387,19 +388,16 @@ test('the published .proto file is what the server describes by reflection', asy
   assert.equal(services, ['quorate.v1.Quorate', 'grpc.health.v1.Health']);
   call.send({ file_containing_symbol: 'quorate.v1.Quorate' });
   const [file = bytes('')] = (await call.next())?.file_descriptor_response?.files ?? [];
-  const set = new ProtobufWriter().encode(new MessageType({ file: bytesField(1) }), { file });
+  const set = new BinaryWriter().uint32(0x0a).bytes(file).finish();
   const described = loadFileDescriptorSetFromBuffer(Buffer.from(set), { keepCase: true });
   assert.equal(shapes(described), shapes(definitions));
   call.send({ file_containing_symbol: 'other.Service' });
   assert.is((await call.next())?.error_response?.error_code, 5);
 
-  const health = [
-    new MessageType({ service: string(1) }),
-    new MessageType({ is: int(1) }),
-  ] as const;
+  const health = [HealthCheckRequest, HealthCheckResponse] as const;
   const check = (service: string) =>
     plain.call('Health/Check', health, { service }, 'grpc.health.v1');
-  assert.equal((await check('')).messages, [{ is: 1 }]);
+  assert.equal((await check('')).messages, [{ status: 1 }]);
   assert.is((await check('other')).code, 5);
   plain.close();
 });

@@ -4,10 +4,12 @@
  */
 
 import { gzipSync } from 'node:zlib';
+import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
 import type { Backend } from '../../src/front/grpc/api.js';
-import { toJson } from '../../src/front/grpc/json-messages.js';
+import { bytesOf, jsonOf as messageJson } from '../../src/front/grpc/json-messages.js';
+import { descriptors } from '../../src/grpc/descriptors.js';
 import type { Method } from '../../src/grpc/methods.js';
-import { type Field, type MessageType, ProtobufWriter } from '../../src/grpc/protobuf.js';
+import type { MessageType } from '../../src/grpc/protobuf.js';
 import { frameFlag, frameType, payloadBytesMax, u32 } from '../../src/http2/frames.js';
 import { HpackEncoder } from '../../src/http2/hpack.js';
 import { preface } from '../../src/http2/http2-connection.js';
@@ -21,7 +23,7 @@ const anything: unknown = new Proxy(() => undefined, {
   get: (_, name) => (name === Symbol.toPrimitive ? () => 1 : anything),
   apply: () => anything,
 });
-const apis = apisOf(anything as ServerConfig, anything as Backend, () => null);
+const apis = apisOf(anything as ServerConfig, anything as Backend, () => null, anything as never);
 
 const methods = new Map<string, Method>(
   apis
@@ -29,39 +31,69 @@ const methods = new Map<string, Method>(
     .flatMap(([service, all]) => Object.entries(all).map(([n, one]) => [`${service}/${n}`, one])),
 );
 const methodList = [...methods];
+const batched = methodList.flatMap(([path, method]) =>
+  path.startsWith('quorate.') && 'handle' in method ? [path] : [],
+);
 const jsonPaths = apis.flatMap((api) => Object.entries(api.jsonPaths));
-const writer = new ProtobufWriter();
 
 /** Few names and numbers, so that requests meet. */
 const names = ['', 'a', 'a', 'b', 'a/1', 'ann', '\0', '__proto__', 'http://a:1', 'x'.repeat(300)];
+const words: Readonly<Record<string, readonly string[]>> = {
+  relation: ['', '!=', '<', '>', 'a'],
+  sort_by: ['', '', 'mod', 'value', 'a'],
+  only: ['', '', 'put', 'a'],
+  access: ['read', 'readWrite', 'a'],
+  space: ['', 'streams', 'actions', 'a'],
+};
 const numbers = [0, 0, 0, 1, 1, 2, 3, 5, 60, -1, 2 ** 31, 2 ** 32, 2 ** 53 - 1, -(2 ** 53)];
 
-type Values = Record<string, NonNullable<unknown>>;
-
-function messageOf(chance: Chance, type: MessageType, depth = 0): Values {
-  const given = Object.entries(type.fields).filter(([, { number, kind }]) => {
-    return kind === 'message' ? depth < 5 && chance.oneIn(2) : chance.oneIn(number > 2 ? 3 : 1);
-  });
-  return Object.fromEntries(
-    given.map(([name, field]) => {
-      const one = () => fieldValue(chance, field, depth);
-      return [name, field.isRepeated ? chance.some(3, one) : one()];
-    }),
-  );
+/** @param path such as `etcdserverpb.KV/Put` */
+function requestOf(path: string): DescMessage {
+  const [service = '', name] = path.replace('v1alpha', 'v1').split('/');
+  const all = descriptors().getService(service)?.methods;
+  return all?.find((method) => method.name === name)?.input as DescMessage;
 }
 
-function fieldValue(chance: Chance, { kind, type }: Field<unknown>, depth: number): Values[''] {
-  if (type !== null) return messageOf(chance, type(), depth + 1);
-  if (kind === 'bool') return chance.oneIn(2);
-  if (kind === 'enum') return chance.below(6);
-  if (kind === 'string') return chance.pick(names);
-  return kind === 'bytes' ? Buffer.from(chance.pick(names)) : chance.pick(numbers);
+/** A valid request of a method. */
+function requestBytes(chance: Chance, path: string): Uint8Array {
+  const type = requestOf(path);
+  return bytesOf(type, messageOf(chance, type), { bytesAs: 'base64', isStrict: true });
+}
+
+function messageOf(chance: Chance, type: DescMessage, depth = 0): JsonValue {
+  const chosen = type.members.flatMap((member) => {
+    const field = member.kind === 'oneof' ? chance.pick(member.fields) : member;
+    if (field.message && depth >= 5) return [];
+    const odds = member.kind === 'oneof' ? 1 : field.message ? 2 : field.number > 2 ? 3 : 1;
+    return chance.oneIn(odds) ? [field] : [];
+  });
+  // A call in a batch has the request of another method.
+  const inner = type.name === 'BatchCall' ? chance.pick(batched) : null;
+  const fields = chosen.map((field) => {
+    const one = () => fieldValue(chance, field, depth);
+    return [field.name, field.fieldKind === 'list' ? chance.some(3, one) : one()];
+  });
+  if (inner !== null) {
+    const request = Buffer.from(requestBytes(chance, inner)).toString('base64');
+    fields.push(['method', inner.split('/')[1] ?? ''], ['request', request]);
+  }
+  return Object.fromEntries(fields);
+}
+
+function fieldValue(chance: Chance, field: DescField, depth: number): JsonValue {
+  if (field.message) return messageOf(chance, field.message, depth + 1);
+  if (field.enum) return chance.below(6);
+  if (field.scalar === ScalarType.BOOL) return chance.oneIn(2);
+  if (field.scalar === ScalarType.STRING) return chance.pick(words[field.name] ?? names);
+  if (field.scalar === ScalarType.BYTES) return Buffer.from(chance.pick(names)).toString('base64');
+  const number = BigInt(chance.pick(numbers));
+  return String(field.scalar === ScalarType.UINT64 ? BigInt.asUintN(64, number) : number);
 }
 
 /** The type of some request, and a valid message of it. */
 export function protobufInput(chance: Chance): readonly [MessageType, Uint8Array] {
-  const [, { request }] = chance.pick(methodList);
-  return [request, writer.encode(request, messageOf(chance, request))];
+  const [path, { request }] = chance.pick(methodList);
+  return [request, requestBytes(chance, path)];
 }
 
 /** A block of HPACK, for a decoder that has seen nothing yet. */
@@ -98,7 +130,7 @@ function callFrames(chance: Chance, token: string): Uint8Array[] {
       frame(frameType.headers, 0, id, block.slice(0, cut)),
       frame(frameType.continuation, frameFlag.endHeaders, id, block.slice(cut)),
     ];
-    const messages = chance.some('open' in method ? 4 : 1, () => grpcMessage(chance, method));
+    const messages = chance.some('open' in method ? 4 : 1, () => grpcMessage(chance, path));
     const body = chance.damaged(joined(...messages), 30);
     for (let from = 0; from < body.length; from += payloadBytesMax) {
       frames.push(frame(frameType.data, 0, id, body.subarray(from, from + payloadBytesMax)));
@@ -108,8 +140,8 @@ function callFrames(chance: Chance, token: string): Uint8Array[] {
   return chance.some(6, call).flat();
 }
 
-function grpcMessage(chance: Chance, { request }: Method): Uint8Array {
-  const plain = chance.damaged(writer.encode(request, messageOf(chance, request)), 3);
+function grpcMessage(chance: Chance, path: string): Uint8Array {
+  const plain = chance.damaged(requestBytes(chance, path), 3);
   const isPacked = chance.oneIn(20);
   const bytes = isPacked ? chance.damaged(gzipSync(plain), 3) : plain;
   return joined(Uint8Array.of(Number(isPacked), ...u32(bytes.length)), bytes);
@@ -170,7 +202,7 @@ export function jsonInput(chance: Chance, token: string): Uint8Array {
     const method = methods.get(name) as Method;
     const style = { bytesAs: chance.oneIn(4) ? 'utf8' : 'base64', isStrict: false } as const;
     const texts = chance.some('open' in method ? 3 : 1, () => {
-      return jsonOf(chance, toJson(method.request, messageOf(chance, method.request), style));
+      return jsonOf(chance, messageJson(requestOf(name), requestBytes(chance, name), style));
     });
     const query = style.bytesAs === 'utf8' ? '?text' : '';
     return post(chance, path + query, chance.damaged(texts.join(''), 3), token);
@@ -191,7 +223,7 @@ const consolePaths = [
 /** Requests to the console. Each has the arguments of all questions and actions. */
 export function consoleInput(chance: Chance, token: string): Uint8Array {
   const [name, number] = [() => chance.pick([...names, '/', '/a']), () => chance.pick(numbers)];
-  const args = (): Values => ({
+  const args = (): Record<string, NonNullable<unknown>> => ({
     space: chance.pick(['keys', 'znodes']),
     ...Object.fromEntries(
       'prefix from key text stream name token'.split(' ').map((n) => [n, name()]),

@@ -7,21 +7,30 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GrpcCalls, isGrpc } from '../../src/grpc/grpc-calls.js';
 import { GrpcFailure, percentEncoded } from '../../src/grpc/grpc-status.js';
-import { type Call, type Method, streaming, unary } from '../../src/grpc/methods.js';
-import {
-  decode,
-  int,
-  MessageType,
-  ProtobufWriter,
-  type Writable,
-} from '../../src/grpc/protobuf.js';
+import type { Call, MessageReceiver, Method } from '../../src/grpc/methods.js';
+import { decode, encode, type MessageType } from '../../src/grpc/protobuf.js';
 import { frameFlag, frameType, u32 } from '../../src/http2/frames.js';
 import { type HeaderList, headerOf } from '../../src/http2/hpack.js';
 import { Http2Connection } from '../../src/http2/http2-connection.js';
 import { type Frame, frame, Http2Peer } from '../http2/http2-peer.js';
 
-const Num = new MessageType({ n: int(1) });
-type NumCall = Call<Writable<typeof Num.fields>>;
+interface Num {
+  readonly n: number;
+}
+
+/** A message with one `int64`. */
+const Num: MessageType<Num> = {
+  encode: ({ n }, writer) => writer.uint32(8).int64(n),
+  decode: (reader) => ({
+    n: reader.pos < reader.len && reader.uint32() ? Number(reader.int64()) : 0,
+  }),
+  fromPartial: (message) => message,
+};
+type NumCall = Call<Num>;
+
+const types = { request: Num, response: Num };
+const unary = (handle: (request: Num, call: NumCall) => void): Method => ({ ...types, handle });
+const streaming = (open: (call: NumCall) => MessageReceiver<Num>): Method => ({ ...types, open });
 
 /** What the methods under test are given. */
 const seen: { open: NumCall | null; messages: number[]; events: string[] } = {
@@ -31,15 +40,15 @@ const seen: { open: NumCall | null; messages: number[]; events: string[] } = {
 };
 
 const methods: Readonly<Record<string, Method>> = {
-  '/t.S/Double': unary(Num, Num, ({ n }, call) => {
+  '/t.S/Double': unary(({ n }, call) => {
     if (n < 0) throw new GrpcFailure({ code: 3, message: 'below 0: 100% wrong é' });
     call.reply({ n: 2 * n });
   }),
-  '/t.S/Wait': unary(Num, Num, (_request, call) => {
+  '/t.S/Wait': unary((_request, call) => {
     seen.open = call;
     call.onCancelled(() => seen.events.push('left'));
   }),
-  '/t.S/Echo': streaming(Num, Num, (call) => ({
+  '/t.S/Echo': streaming((call) => ({
     message: ({ n }) => call.send({ n }),
     ended: () => call.end(),
     cancelled: () => void seen.events.push('cancelled'),
@@ -71,10 +80,8 @@ function connect(): Http2Peer {
   });
 }
 
-const writer = new ProtobufWriter();
-
 function messageOf(n: number): readonly number[] {
-  const bytes = writer.encode(Num, { n });
+  const bytes = encode(Num, { n });
   return [0, ...u32(bytes.length), ...bytes];
 }
 
@@ -97,7 +104,7 @@ function read(peer: Http2Peer, frames: readonly Frame[] = peer.read()): Got {
   const numbers = frames
     .filter(({ type }) => type === data)
     .map(({ payload }) => {
-      return decode(Num, payload, 5).n;
+      return decode(Num, payload.subarray(5)).n;
     });
   const all = frames
     .filter(({ type }) => type === headers)
@@ -153,7 +160,7 @@ test('compressed messages are read, within the limit', () => {
     return [1, ...u32(compressed.length), ...compressed];
   };
   const encoding = ['grpc-encoding', 'gzip'];
-  assert.equal(call('/t.S/Double', gzip(writer.encode(Num, { n: 4 })), encoding).numbers, [8]);
+  assert.equal(call('/t.S/Double', gzip(encode(Num, { n: 4 })), encoding).numbers, [8]);
   assert.is(call('/t.S/Double', gzip(new Uint8Array(2000)), encoding).status, '8');
 });
 

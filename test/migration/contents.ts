@@ -4,8 +4,9 @@
 
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import * as messages from '../../src/front/etcd/etcd-messages.js';
-import type { Fields, MessageOf, MessageType, Writable } from '../../src/grpc/protobuf.js';
+import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
+import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
+import type { MessageType, Writable } from '../../src/grpc/protobuf.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { RandomCalls, send } from '../etcd/random-calls.js';
 
@@ -22,24 +23,24 @@ function plain(value: unknown): string {
 
 /** It is closed at the end of a `using` block. */
 export class Contents extends EtcdClient {
-  async must<Q extends Fields, R extends Fields>(
+  async must<Q, R>(
     method: string,
     types: readonly [MessageType<Q>, MessageType<R>],
     request: Writable<Q>,
-  ): Promise<MessageOf<R>> {
+  ): Promise<R> {
     const { error, messages: answers } = await this.call(method, types, request);
     assert.is(answers.length, 1, `${method}: ${error}`);
-    return answers[0] as MessageOf<R>;
+    return answers[0] as R;
   }
 
   async put(key: string, value: string | Uint8Array, lease: number | bigint = 0): Promise<void> {
     const request = { key: Buffer.from(key), value: Buffer.from(value), lease };
-    await this.must('KV/Put', [messages.PutRequest, messages.PutResponse], request);
+    await this.must('KV/Put', [kvProto.PutRequest, kvProto.PutResponse], request);
   }
 
   /** @returns the id. */
   async grant(TTL: number, ID: number | bigint = 0): Promise<number | bigint> {
-    const types = [messages.LeaseGrantRequest, messages.LeaseGrantResponse] as const;
+    const types = [leaseProto.LeaseGrantRequest, leaseProto.LeaseGrantResponse] as const;
     return (await this.must('Lease/LeaseGrant', types, { TTL, ID })).ID;
   }
 
@@ -49,7 +50,7 @@ export class Contents extends EtcdClient {
       const success = Array.from({ length: 100 }, (_, i) => ({
         request_put: { key: Buffer.from(`${prefix}${i}/${revision}`), value: Buffer.from(value) },
       }));
-      await this.must('KV/Txn', [messages.TxnRequest, messages.TxnResponse], { success });
+      await this.must('KV/Txn', [kvProto.TxnRequest, kvProto.TxnResponse], { success });
     }
   }
 
@@ -62,27 +63,27 @@ export class Contents extends EtcdClient {
   }
 
   async compact(revision: number): Promise<void> {
-    const types = [messages.CompactionRequest, messages.HeaderOnly] as const;
+    const types = [kvProto.CompactionRequest, kvProto.HeaderOnly] as const;
     await this.must('KV/Compact', types, { revision, physical: true });
   }
 
   async revision(): Promise<number> {
-    const types = [messages.RangeRequest, messages.RangeResponse] as const;
+    const types = [kvProto.RangeRequest, kvProto.RangeResponse] as const;
     return (await this.must('KV/Range', types, { key: allKeys.key })).header?.revision as number;
   }
 
   /** All keys at a revision, or the error. */
   async keys(revision = 0): Promise<string> {
-    const types = [messages.RangeRequest, messages.RangeResponse] as const;
+    const types = [kvProto.RangeRequest, kvProto.RangeResponse] as const;
     const answer = await this.call('KV/Range', types, { ...allKeys, revision });
     return answer.error || plain(answer.messages[0]?.kvs);
   }
 
   /** All changes from one revision to another, or the revision of the compaction. */
   async events(start_revision: number, last: number): Promise<string> {
-    const call = this.open('Watch/Watch', [messages.WatchRequest, messages.WatchResponse]);
+    const call = this.open('Watch/Watch', [kvProto.WatchRequest, kvProto.WatchResponse]);
     call.send({ create_request: { ...allKeys, start_revision } });
-    const events: MessageOf<typeof messages.Event.fields>[] = [];
+    const events: kvProto.Event[] = [];
     let answer = await call.next();
     for (; answer !== null && !answer.canceled; answer = await call.next()) {
       events.push(...answer.events);
@@ -94,8 +95,8 @@ export class Contents extends EtcdClient {
 
   /** All leases with their durations and keys. */
   async leases(): Promise<readonly string[]> {
-    const types = [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse] as const;
-    const list = [messages.Empty, messages.LeaseLeasesResponse] as const;
+    const types = [leaseProto.LeaseTimeToLiveRequest, leaseProto.LeaseTimeToLiveResponse] as const;
+    const list = [kvProto.Empty, leaseProto.LeaseLeasesResponse] as const;
     const found: string[] = [];
     for (const { ID } of (await this.must('Lease/LeaseLeases', list, {})).leases) {
       const { grantedTTL, keys } = await this.must('Lease/LeaseTimeToLive', types, {

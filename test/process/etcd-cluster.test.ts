@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import * as messages from '../../src/front/etcd/etcd-messages.js';
+import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { failureText, GrpcClient } from '../front/grpc-client.js';
 import { freePort } from './free-port.js';
@@ -106,7 +106,7 @@ for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
   test(`after ${signal} for the leader, other clients see no error or duplicate`, async () => {
     const [leader, ...others] = await roles();
     assert.match(leader.log, 'these settings have no effect: pre-vote');
-    const put = [messages.PutRequest, messages.PutResponse] as const;
+    const put = [kvProto.PutRequest, kvProto.PutResponse] as const;
     const clients = others.map(({ address }) => new EtcdClient(address));
     const errors: string[] = [];
     let puts = 0;

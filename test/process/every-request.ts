@@ -8,6 +8,7 @@ import * as http from 'node:http';
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
 import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../src/base/limits.js';
+import { silentLog } from '../../src/base/log.js';
 import { etcdApi } from '../../src/front/etcd/etcd-api.js';
 import type { Api, Backend } from '../../src/front/grpc/api.js';
 import { quorateApi } from '../../src/front/quorate/quorate-api.js';
@@ -117,9 +118,13 @@ async function sendLargest(variant: Variant<object>, send: (request: object) => 
 
 /** etcd's API and quorate.v1, by gRPC and as JSON. @param others methods that the caller sends */
 export async function sendEveryGrpcRequest(address: string, others: readonly string[]) {
-  const backend = { gate: {}, clock } as Backend;
+  const backend = {
+    gate: { logins: {} },
+    replica: { onAuthChanged: () => {} },
+    clock,
+  } as unknown as Backend;
   const apis: readonly (readonly [Api, typeof operations.etcdMethods])[] = [
-    [quorateApi(backend, 1), operations.quorateMethods],
+    [quorateApi(backend, { log: silentLog }), operations.quorateMethods],
     [etcdApi(backend, {} as never), operations.etcdMethods],
   ];
   const client = new EtcdClient(address);

@@ -302,7 +302,7 @@ testWithGo('worker.go does each job once, by gRPC', async () => {
   };
   mkdirSync(cwd, { recursive: true });
   copyFileSync('docs/examples/worker.go', `${cwd}/worker.go`);
-  copyFileSync('docs/quorate.proto', `${cwd}/quorate.proto`);
+  copyFileSync('src/proto/quorate/v1/quorate.proto', `${cwd}/quorate.proto`);
   await run(0, 'protoc', '--go_out=.', '--go-grpc_out=.', 'quorate.proto');
   // Without optimisations and symbols, the first build takes 15 s of CPU time. Go keeps a cache.
   await run(0, 'go', 'build', '-gcflags=google.golang.org/...=-N -l', '-ldflags=-s -w');

@@ -17,14 +17,10 @@ import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.j
 import { mebibyte } from '../../src/base/units.js';
 import type { Client } from '../../src/client/client.js';
 import { questions } from '../../src/front/console/console-front.js';
-import * as etcd from '../../src/front/etcd/etcd-messages.js';
-import * as quorate from '../../src/front/quorate/messages.js';
-import {
-  type Fields,
-  type MessageType,
-  ProtobufWriter,
-  type Writable,
-} from '../../src/grpc/protobuf.js';
+import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
+import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
+import * as quorate from '../../src/generated/quorate/v1/quorate.js';
+import { encode, type MessageType, type Writable } from '../../src/grpc/protobuf.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { anonymousMiB, commandOf, Peak } from '../bench/process-cost.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
@@ -130,7 +126,7 @@ function codeOf(call: Promise<unknown>): Promise<string> {
  * @param onBytes gets the count so far, and returns true to end the call
  * @returns the status is null if the caller has ended the call
  */
-function count<Q extends Fields>(
+function count<Q>(
   path: string,
   [type, request]: readonly [MessageType<Q>, Writable<Q>],
   onBytes?: (bytes: number) => boolean,
@@ -139,7 +135,7 @@ function count<Q extends Fields>(
   session.on('connect', () => session.setLocalWindowSize(2 ** 24));
   const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
   const stream = session.request(headers);
-  const framed = Buffer.from(new ProtobufWriter().encode(type, request, 5));
+  const framed = Buffer.from(encode(type, request, new Uint8Array(5)));
   framed.writeUInt8(0);
   framed.writeUInt32BE(framed.length - 5, 1);
   stream.end(framed);
@@ -168,7 +164,7 @@ async function countHttp(path: string, body?: object) {
 /** Watches with previous values, and without asking for fragments. */
 async function etcdWatch(range: { readonly key: Uint8Array; readonly range_end: Uint8Array }) {
   const other = new EtcdClient(address);
-  const call = other.open('Watch/Watch', [etcd.WatchRequest, etcd.WatchResponse]);
+  const call = other.open('Watch/Watch', [kvProto.WatchRequest, kvProto.WatchResponse]);
   call.send({ create_request: { ...range, prev_kv: true } });
   assert.is((await call.next())?.created, true);
   /** Counts the events of the next revision. */
@@ -292,19 +288,19 @@ step('the library lists everything', async () => {
 });
 
 step("etcd's clients list everything, also during compactions", async () => {
-  const range = (request: Writable<typeof etcd.RangeRequest.fields>) =>
-    count('/etcdserverpb.KV/Range', [etcd.RangeRequest, request]);
+  const range = (request: Writable<kvProto.RangeRequest>) =>
+    count('/etcdserverpb.KV/Range', [kvProto.RangeRequest, request]);
   for (const all of await Promise.all(listOf(sample(2, 4), () => range(everything)))) {
     assert.ok(all.status === 0 && all.bytes > largeKeys * mebibyte, JSON.stringify(all));
   }
   const sorted = await range({ ...everything, sort_order: 2, sort_target: 4 });
   assert.ok(sorted.status === 8 || sorted.bytes > largeKeys * mebibyte, JSON.stringify(sorted));
   const txn = { success: listOf(128, () => ({ request_range: prefixOf('large') })) };
-  assert.is((await count('/etcdserverpb.KV/Txn', [etcd.TxnRequest, txn])).status, 8);
+  assert.is((await count('/etcdserverpb.KV/Txn', [kvProto.TxnRequest, txn])).status, 8);
   assert.ok((await countHttp('/v3/kv/range', everything)).bytes > largeKeys * mebibyte);
   const keys = { ID: lease, keys: true };
   const path = '/etcdserverpb.Lease/LeaseTimeToLive';
-  assert.ok((await count(path, [etcd.LeaseTimeToLiveRequest, keys])).bytes > smallKeys * 10);
+  assert.ok((await count(path, [leaseProto.LeaseTimeToLiveRequest, keys])).bytes > smallKeys * 10);
   let isListed = false;
   const list = range({ ...prefixOf('large'), limit: 50 }).finally(() => {
     isListed = true;
@@ -315,7 +311,7 @@ step("etcd's clients list everything, also during compactions", async () => {
 
 step("etcd's clients get hashes and a snapshot", async () => {
   for (const name of ['Hash', 'HashKV', 'Snapshot']) {
-    const { status, bytes } = await count(`/etcdserverpb.Maintenance/${name}`, [etcd.Empty, {}]);
+    const { status, bytes } = await count(`/etcdserverpb.Maintenance/${name}`, [kvProto.Empty, {}]);
     assert.equal([status, bytes > largeKeys * mebibyte], [0, name === 'Snapshot']);
   }
 });

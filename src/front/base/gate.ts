@@ -164,6 +164,14 @@ export class Gate {
     return denial;
   }
 
+  /** Answers null once this server has the newest permissions. */
+  catchUp(answer: (error: ErrorInfo | null) => void): void {
+    this.local.catchUp((error) => {
+      // A client would take a full disk for that of the leader, and stay here.
+      answer(error?.code === 'DISK_FAILED' ? { ...error, code: 'BEHIND' } : error);
+    });
+  }
+
   /** Fails all open writes. */
   stop(): void {
     for (const session of [this.#anonymous, ...this.#sessions.values()]) session.stop();
@@ -246,6 +254,7 @@ export class Pass {
   /** Whether the request may begin without a look at the newest state of the cluster. */
   mayBegin(need: (caller: Caller) => Need): boolean {
     const gate = this.#gate;
+    if (this.isRoot) return true;
     if (!gate.local.hasCaughtUp || this.denial(need) !== null) return false;
     // Authentication is off here, but the client may know better.
     const token = this.#proved === null ? this.#token : undefined;

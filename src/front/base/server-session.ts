@@ -46,7 +46,7 @@ const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ]);
 
 /** Replies of the machine that do not use up the sequence number. */
-const notAdmitted: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+export const notAdmitted: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'OUT_OF_ORDER',
   'OVERLOADED',
   'SESSION_EXPIRED',
@@ -131,7 +131,7 @@ export class ServerSession {
   }
 
   #enqueue(order: Order, answer: WriteAnswer): void {
-    const bytes = encoded(withTag(order));
+    const bytes = checkedEncoding(withTag(order));
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
     const weight = bytes.length + callBytes * (order.op === 'putEach' ? order.puts.length : 1);
@@ -281,7 +281,7 @@ export class ServerSession {
 
 /** Encodes a command. The log must get no command that cannot be read, because every server would
  * have to stop there. */
-function encoded(command: Command): Uint8Array | ErrorInfo {
+export function checkedEncoding(command: Command): Uint8Array | ErrorInfo {
   try {
     const bytes = encodeCommand(command);
     decodeCommand(bytes);

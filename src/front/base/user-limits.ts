@@ -15,7 +15,7 @@ import type { ReplicaApi } from '../../replica/api.js';
  * on a stream of etcd, so `Watch` has only the other limit. */
 const uncounted: ReadonlySet<string> = new Set([
   ...['renewLeases', 'LeaseKeepAlive', 'KeepAlive', 'revokeLease', 'LeaseRevoke', 'RevokeLease'],
-  ...['closeSession', 'Watch', 'progress'],
+  ...['closeSession', 'CloseSession', 'RenewLeases', 'Watch', 'progress'],
 ]);
 
 /** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest timeout. */

@@ -4,9 +4,11 @@
 
 import { passwordBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
+import type { AuthDefinition } from '../../generated/etcdserverpb/auth.js';
+import type { HeaderOnly, ResponseHeader } from '../../generated/etcdserverpb/kv.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import { type Call, type Method, type Service, unary } from '../../grpc/methods.js';
-import type { Fields, MessageOf, MessageType, Writable } from '../../grpc/protobuf.js';
+import type { Call } from '../../grpc/methods.js';
+import type { Writable } from '../../grpc/protobuf.js';
 import {
   type AuthChange,
   type AuthFault,
@@ -17,10 +19,10 @@ import {
 } from '../../machine/commands/auth-commands.js';
 import type { LoginResult } from '../base/logins.js';
 import { replyOf } from '../grpc/api.js';
-import * as messages from './auth-messages.js';
+import type { Handler, Handlers, Rule } from '../grpc/guarded-calls.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcd, etcdError } from './etcd-errors.js';
-import { Empty, HeaderOnly } from './etcd-messages.js';
+import { etcdPermission, permittedRange, storedPermission } from './permissions.js';
 
 const { failedPrecondition, invalidArgument, unknown } = statusCode;
 
@@ -50,132 +52,149 @@ const errors = {
 } satisfies Record<AuthFault, GrpcError> & Record<string, GrpcError>;
 
 /** What etcd shows as the permission of the role root. */
-const everything = { permType: 2, range_end: Uint8Array.of(0) };
+const everything = { permType: 2, range_end: Uint8Array.of(0) } as const;
 
-type ChangeCall = Call<Writable<typeof HeaderOnly.fields>>;
+type ChangeCall = Call<HeaderOnly>;
+
+type Auth = Handlers<AuthDefinition>;
+
+/** The methods whose names begin with a word. */
+type Named<Word extends string> = Pick<Auth, Extract<keyof Auth, `${Word}${string}`>>;
+
+const toSeeUser: Auth['userGet']['rule'] = ({ name }, caller) =>
+  name === caller.name ? [] : 'root';
+
+const toSeeRole: Auth['roleGet']['rule'] = ({ role }, caller, { users }) =>
+  users.get(caller.name)?.roles.includes(role) ? [] : 'root';
 
 /** The methods by their names. */
-export function authService(context: EtcdContext): Service {
+export function authService(context: EtcdContext): Auth {
   return { ...loginMethods(context), ...userMethods(context), ...roleMethods(context) };
 }
 
-function loginMethods(context: EtcdContext): Service {
+function loginMethods(context: EtcdContext): Named<'auth'> {
   const { logins } = context.gate;
-  const { AuthenticateRequest, AuthenticateResponse, AuthStatusResponse } = messages;
   return {
-    AuthEnable: changing(context, Empty, () => {
+    authEnable: changing(context, () => {
       return { kind: 'enable', tokenKey: logins.options.newKey() };
     }),
 
-    AuthDisable: changing(context, Empty, () => ({ kind: 'disable' })),
+    authDisable: changing(context, () => ({ kind: 'disable' })),
 
-    AuthStatus: reading(context, [Empty, AuthStatusResponse], (_, { tokenKey, revision }) => {
+    authStatus: reading(context, 'root', (_, { tokenKey, revision }) => {
       return { enabled: tokenKey !== null, authRevision: revision };
     }),
 
-    Authenticate: unary(AuthenticateRequest, AuthenticateResponse, (login, call) => {
-      const answer = orFail(call, (result: LoginResult) => {
-        if ('token' in result) call.reply({ header: context.header(), ...result });
-        else call.fail(errors[result.fault]);
-      });
-      logins.logIn({ ...login, host: call.client.host }, answer);
-    }),
+    authenticate: {
+      rule: 'anyone',
+      handle: (login, call) => {
+        const answer = orFail(call, (result: LoginResult) => {
+          if ('token' in result) call.reply({ header: context.header(), ...result });
+          else call.fail(errors[result.fault]);
+        });
+        logins.logIn({ ...login, host: call.client.host }, answer);
+      },
+    },
   };
 }
 
-function userMethods(context: EtcdContext): Service {
-  const { NameRequest, RolesResponse, UserListResponse } = messages;
+function userMethods(context: EtcdContext): Named<'user'> {
   return {
-    UserAdd: unary(messages.UserAddRequest, HeaderOnly, ({ name, password, options }, call) => {
-      const add = (hash: string | null): void =>
-        change(context, call, { kind: 'addUser', user: name, hash });
-      if (options?.no_password) add(null);
-      else withHash(context, call, password, add);
-    }),
+    userAdd: {
+      rule: 'root',
+      handle: ({ name, password, options }, call) => {
+        const add = (hash: string | null): void =>
+          change(context, call, { kind: 'addUser', user: name, hash });
+        if (options?.no_password) add(null);
+        else withHash(context, call, password, add);
+      },
+    },
 
-    UserChangePassword: unary(messages.UserChangePasswordRequest, HeaderOnly, (request, call) => {
-      const set = (hash: string): void =>
-        change(context, call, { kind: 'setPassword', user: request.name, hash });
-      if (request.password === '') set(givenHash(request.hashedPassword));
-      else withHash(context, call, request.password, set);
-    }),
+    userChangePassword: {
+      rule: 'root',
+      handle: (request, call) => {
+        const set = (hash: string): void =>
+          change(context, call, { kind: 'setPassword', user: request.name, hash });
+        if (request.password === '') set(givenHash(request.hashedPassword));
+        else withHash(context, call, request.password, set);
+      },
+    },
 
-    UserDelete: changing(context, NameRequest, ({ name }) => ({ kind: 'deleteUser', user: name })),
+    userDelete: changing(context, ({ name }) => ({ kind: 'deleteUser', user: name })),
 
-    UserGrantRole: changing(context, messages.UserGrantRoleRequest, ({ user, role }) => {
+    userGrantRole: changing(context, ({ user, role }) => {
       return { kind: 'grantRole', user, role };
     }),
 
-    UserRevokeRole: changing(context, messages.UserRevokeRoleRequest, ({ name, role }) => {
+    userRevokeRole: changing(context, ({ name, role }) => {
       return { kind: 'revokeRole', user: name, role };
     }),
 
-    UserGet: reading(context, [NameRequest, RolesResponse], ({ name }, { users }) => {
+    userGet: reading(context, toSeeUser, ({ name }, { users }) => {
       const user = users.get(name);
       return user === undefined ? 'userNotFound' : { roles: user.roles };
     }),
 
-    UserList: reading(context, [Empty, UserListResponse], (_, { users }) => {
+    userList: reading(context, 'root', (_, { users }) => {
       return { users: [...users.keys()] };
     }),
   };
 }
 
-function roleMethods(context: EtcdContext): Service {
-  const { NameRequest, RoleRequest, RoleGetResponse, RolesResponse } = messages;
+function roleMethods(context: EtcdContext): Named<'role'> {
   return {
-    RoleAdd: changing(context, NameRequest, ({ name }) => ({ kind: 'addRole', role: name })),
+    roleAdd: changing(context, ({ name }) => ({ kind: 'addRole', role: name })),
 
-    RoleDelete: changing(context, RoleRequest, ({ role }) => ({ kind: 'deleteRole', role })),
+    roleDelete: changing(context, ({ role }) => ({ kind: 'deleteRole', role })),
 
-    RoleGrantPermission: changing(context, messages.RoleGrantPermissionRequest, (request) => {
+    roleGrantPermission: changing(context, (request) => {
       if (request.perm === undefined) throw new GrpcFailure(errors.noPermission);
-      const permission = messages.storedPermission(request.perm);
+      const permission = storedPermission(request.perm);
       if (permission === null) throw new GrpcFailure(invalidChange);
       return { kind: 'grantPermission', role: request.name, permission };
     }),
 
-    RoleRevokePermission: changing(context, messages.RoleRevokePermissionRequest, (request) => {
-      const range = messages.permittedRange(request.key, request.range_end);
+    roleRevokePermission: changing(context, (request) => {
+      const range = permittedRange(request.key, request.range_end);
       return { kind: 'revokePermission', role: request.role, range };
     }),
 
-    RoleGet: reading(context, [RoleRequest, RoleGetResponse], ({ role }, { roles }) => {
+    roleGet: reading(context, toSeeRole, ({ role }, { roles }) => {
       const all = roles.get(role);
       if (all === undefined) return 'roleNotFound';
-      return { perm: role === root ? [everything] : forKeys(all).map(messages.etcdPermission) };
+      return { perm: role === root ? [everything] : forKeys(all).map(etcdPermission) };
     }),
 
-    RoleList: reading(context, [Empty, RolesResponse], (_, { roles }) => {
+    roleList: reading(context, 'root', (_, { roles }) => {
       return { roles: [...roles.keys()] };
     }),
   };
 }
 
 /** A method that answers from the newest users and roles. */
-function reading<Q extends Fields, R extends Fields>(
+function reading<Request, Response extends { readonly header: ResponseHeader | undefined }>(
   context: EtcdContext,
-  types: readonly [MessageType<Q>, MessageType<R>],
-  read: (request: MessageOf<Q>, auth: AuthState) => NoInfer<Writable<R>> | AuthFault,
-): Method {
+  rule: Rule<Request>,
+  read: (request: Request, auth: AuthState) => NoInfer<Writable<Response>> | AuthFault,
+): Handler<Request, Response> {
   const { replica, local } = context;
-  return unary(...types, (request, call) => {
+  const handle = (request: Request, call: Call<Response>): void => {
     local.catchUp((error) => {
       if (error !== null) return call.fail(etcdError(error));
       const result = read(request, replica.auth?.state as AuthState);
-      if (typeof result === 'string') call.fail(errors[result]);
+      if (typeof result === 'string') call.fail(errors[result as AuthFault]);
       else call.reply({ header: context.header(), ...result });
     });
-  });
+  };
+  return { rule, handle };
 }
 
 /** A method that makes one change. */
-function changing<Q extends Fields>(
+function changing<Request>(
   context: EtcdContext,
-  type: MessageType<Q>,
-  changeOf: (request: MessageOf<Q>) => AuthChange,
-): Method {
-  return unary(type, HeaderOnly, (request, call) => change(context, call, changeOf(request)));
+  changeOf: (request: Request) => AuthChange,
+): Handler<Request, HeaderOnly> {
+  return { rule: 'root', handle: (request, call) => change(context, call, changeOf(request)) };
 }
 
 function change(context: EtcdContext, call: ChangeCall, change: AuthChange): void {

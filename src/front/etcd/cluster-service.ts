@@ -6,9 +6,15 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import { memberReference } from '../../base/member-reference.js';
 import { utf8Length } from '../../base/utf8.js';
+import type {
+  ClusterDefinition,
+  Member,
+  MemberListResponse,
+} from '../../generated/etcdserverpb/cluster.js';
 import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
-import { type Call, type ClientPath, type Service, unary } from '../../grpc/methods.js';
+import type { Call, ClientPath } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
+import { toChangeMembers } from '../../machine/commands/auth-commands.js';
 import { type Listing, listingLimits } from '../../machine/commands/cluster-commands.js';
 import {
   formatAddress,
@@ -19,64 +25,72 @@ import {
 } from '../../wire/bytes/addresses.js';
 import type { MemberStatus } from '../../wire/client/client-messages.js';
 import { statusFor } from '../grpc/api.js';
-import { passOf } from '../grpc/guarded-calls.js';
+import { type Handlers, passOf } from '../grpc/guarded-calls.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
-import {
-  type Member,
-  MemberAddRequest,
-  MemberAddResponse,
-  MemberListRequest,
-  MemberListResponse,
-  MemberRequest,
-  MemberUpdateRequest,
-} from './etcd-messages.js';
 import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.js';
 
-type ListCall = Call<Writable<typeof MemberListResponse.fields>>;
+type ListCall = Call<MemberListResponse>;
 
 /** How often a promotion looks at its member, and how long at most: twice the default of
  * `stabilisation`. Milliseconds. */
 const promotionMillis = { look: 100, most: 10_000 } as const;
 
 /** The methods by their names. */
-export function clusterService(context: EtcdContext): Service {
+export function clusterService(context: EtcdContext): Handlers<ClusterDefinition> {
   const answer = (call: ListCall) => (): void => call.reply(listFor(context, call.client));
   return {
-    MemberList: unary(MemberListRequest, MemberListResponse, ({ linearizable }, call) => {
-      if (linearizable) context.whenCurrent(call, answer(call));
-      else answer(call)();
-    }),
+    memberList: {
+      rule: 'user',
+      handle: ({ linearizable }, call) => {
+        if (linearizable) context.whenCurrent(call, answer(call));
+        else answer(call)();
+      },
+    },
 
-    MemberAdd: unary(MemberAddRequest, MemberAddResponse, ({ peerURLs, isLearner }, call) => {
-      const peerUrls = checkedUrls(peerURLs);
-      const id = idOf(`${peerUrls} ${context.options.random()}`, context.options);
-      const add = (all: readonly ListedMember[]): Change => {
-        if (isAnyTaken(peerUrls, all)) return etcdErrors.peerUrlExists;
-        if (all.length >= listingLimits.listings) return etcdErrors.tooManyLearners;
-        return [...listingsOf(all), { id, peerId: '', peerUrls, clientUrls: [], isLearner }];
-      };
-      change(context, call, add, () => {
-        const member = { ID: id, peerURLs: peerUrls, isLearner };
-        call.reply({ ...listFor(context, call.client), member });
-      });
-    }),
+    memberAdd: {
+      rule: toChangeMembers,
+      handle: ({ peerURLs, isLearner }, call) => {
+        const peerUrls = checkedUrls(peerURLs);
+        const id = idOf(`${peerUrls} ${context.options.random()}`, context.options);
+        const add = (all: readonly ListedMember[]): Change => {
+          if (isAnyTaken(peerUrls, all)) return etcdErrors.peerUrlExists;
+          if (all.length >= listingLimits.listings) return etcdErrors.tooManyLearners;
+          return [...listingsOf(all), { id, peerId: '', peerUrls, clientUrls: [], isLearner }];
+        };
+        change(context, call, add, () => {
+          const member = { ID: id, peerURLs: peerUrls, isLearner };
+          call.reply({ ...listFor(context, call.client), member });
+        });
+      },
+    },
 
-    MemberUpdate: unary(MemberUpdateRequest, MemberListResponse, ({ ID, peerURLs }, call) => {
-      const peerUrls = checkedUrls(peerURLs);
-      const update = ofOne(ID, ({ listing }, others) => {
-        return isAnyTaken(peerUrls, others) ? etcdErrors.peerUrlExists : [{ ...listing, peerUrls }];
-      });
-      change(context, call, update, answer(call));
-    }),
+    memberUpdate: {
+      rule: toChangeMembers,
+      handle: ({ ID, peerURLs }, call) => {
+        const peerUrls = checkedUrls(peerURLs);
+        const update = ofOne(ID, ({ listing }, others) => {
+          return isAnyTaken(peerUrls, others)
+            ? etcdErrors.peerUrlExists
+            : [{ ...listing, peerUrls }];
+        });
+        change(context, call, update, answer(call));
+      },
+    },
 
-    MemberPromote: unary(MemberRequest, MemberListResponse, ({ ID }, call) => {
-      promote(context, ID, call);
-    }),
+    memberPromote: {
+      rule: toChangeMembers,
+      handle: ({ ID }, call) => {
+        promote(context, ID, call);
+      },
+    },
 
-    MemberRemove: unary(MemberRequest, MemberListResponse, ({ ID }, call) => {
-      remove(context, ID, call);
-    }),
+    memberRemove: {
+      rule: toChangeMembers,
+      handle: ({ ID }, call) => {
+        remove(context, ID, call);
+      },
+    },
   };
 }
 
@@ -104,7 +118,7 @@ function change<R>(
 
 /** A change that replaces the listing of one member. */
 function ofOne(
-  id: number | bigint,
+  id: bigint,
   changed: (one: ListedMember, others: readonly ListedMember[]) => Change,
 ): (all: readonly ListedMember[]) => Change {
   return (all) => {
@@ -120,7 +134,7 @@ function ofOne(
  * etcd promotes a learner as soon as it has caught up. Quorate's leader first watches it for some
  * seconds. The call waits for that, so that success means that the member can vote.
  */
-function promote(context: EtcdContext, id: number | bigint, call: ListCall): void {
+function promote(context: EtcdContext, id: bigint, call: ListCall): void {
   const { clock, replica, options } = context;
   const giveUpAt = clock.monotonicMillis() + promotionMillis.most;
   const promoted = ofOne(id, (one) => {
@@ -146,7 +160,7 @@ function isUp({ health }: MemberStatus): boolean {
   return health === 'alive' || health === 'unknown';
 }
 
-function remove(context: EtcdContext, id: number | bigint, call: ListCall): void {
+function remove(context: EtcdContext, id: bigint, call: ListCall): void {
   let removed: ListedMember;
   // A member's listing is stored first. Otherwise its announcement could be open again afterwards.
   const prepare = ofOne(id, (one) => {
@@ -171,12 +185,9 @@ function remove(context: EtcdContext, id: number | bigint, call: ListCall): void
   });
 }
 
-/** Finds a member by the id in a request, which is read with a sign. */
-export function memberWith(
-  all: readonly ListedMember[],
-  id: number | bigint,
-): ListedMember | undefined {
-  return all.find(({ listing }) => listing.id === BigInt.asUintN(64, BigInt(id)));
+/** Finds a member by the id in a request. */
+export function memberWith(all: readonly ListedMember[], id: bigint): ListedMember | undefined {
+  return all.find(({ listing }) => listing.id === id);
 }
 
 /** Whether etcd's clients see a member as a learner. A standby is none, unless it was announced
@@ -209,7 +220,7 @@ function isAnyTaken(urls: readonly string[], members: readonly ListedMember[]): 
 function listFor(context: EtcdContext, client: ClientPath) {
   const seen = statusFor(context.replica, client).members;
   const listed = listedMembers(context.replica, context.options);
-  const members = listed.map((one): Writable<typeof Member.fields> => {
+  const members = listed.map((one): Writable<Member> => {
     const { id, peerId, peerUrls, clientUrls } = one.listing;
     const { name = '', addresses = [] } = seen.find((each) => each.peerId === peerId) ?? {};
     // The one port of a server serves peers and clients.

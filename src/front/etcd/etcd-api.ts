@@ -1,15 +1,21 @@
 /**
- * etcd's v3 API: its services, their paths as JSON, and its pages for health checks.
+ * etcd's v3 API: its services, their paths as JSON, and its pages for health checks. Source of
+ * the methods' rules: etcd's files `apply_auth.go`, `v3_server.go` and `v3rpc/maintenance.go`.
  */
 
+import { AuthDefinition } from '../../generated/etcdserverpb/auth.js';
+import { ClusterDefinition, MaintenanceDefinition } from '../../generated/etcdserverpb/cluster.js';
+import { KVDefinition, WatchDefinition } from '../../generated/etcdserverpb/kv.js';
+import { LeaseDefinition } from '../../generated/etcdserverpb/lease.js';
+import { ElectionDefinition } from '../../generated/v3electionpb/election.js';
+import { LockDefinition } from '../../generated/v3lockpb/lock.js';
 import type { Api, Backend } from '../grpc/api.js';
-import { guarded } from '../grpc/guarded-calls.js';
+import { serviceOf } from '../grpc/guarded-calls.js';
 import { authService } from './auth-service.js';
 import { clusterService } from './cluster-service.js';
 import { EtcdContext, type EtcdOptions } from './etcd-context.js';
 import { etcdError } from './etcd-errors.js';
 import { etcdPages } from './etcd-pages.js';
-import { etcdRules } from './etcd-rules.js';
 import { kvService } from './kv-service.js';
 import { leaseService } from './lease-service.js';
 import { electionService, lockService } from './lock-service.js';
@@ -79,20 +85,18 @@ export function etcdApi(backend: Backend, options: EtcdOptions): Api {
   const jsonPaths = ['v3', 'v3beta', 'v3alpha'].flatMap((version) =>
     Object.entries(paths).map(([path, method]) => [`/${version}/${path}`, method]),
   );
+  const guard = { gate: backend.gate, protocol: 'etcd', errorOf: etcdError } as const;
   return {
-    services: guarded(
-      { gate: backend.gate, protocol: 'etcd', rules: etcdRules, errorOf: etcdError },
-      {
-        'etcdserverpb.KV': kvService(context, longRanges),
-        'etcdserverpb.Lease': leaseService(context, longRanges),
-        'etcdserverpb.Watch': watchService(context),
-        'etcdserverpb.Cluster': clusterService(context),
-        'etcdserverpb.Maintenance': maintenanceService(context),
-        'etcdserverpb.Auth': authService(context),
-        'v3lockpb.Lock': lockService(context),
-        'v3electionpb.Election': electionService(context),
-      },
-    ),
+    services: {
+      ...serviceOf(guard, KVDefinition, kvService(context, longRanges)),
+      ...serviceOf(guard, LeaseDefinition, leaseService(context, longRanges)),
+      ...serviceOf(guard, WatchDefinition, watchService(context)),
+      ...serviceOf(guard, ClusterDefinition, clusterService(context)),
+      ...serviceOf(guard, MaintenanceDefinition, maintenanceService(context)),
+      ...serviceOf(guard, AuthDefinition, authService(context)),
+      ...serviceOf(guard, LockDefinition, lockService(context)),
+      ...serviceOf(guard, ElectionDefinition, electionService(context)),
+    },
     jsonPaths: Object.fromEntries(jsonPaths),
     isStrict: false,
     pages: etcdPages(context),

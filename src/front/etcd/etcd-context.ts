@@ -5,6 +5,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { StoreError } from '../../base/store.js';
+import type { ResponseHeader } from '../../generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
@@ -18,7 +19,6 @@ import type { ServerSession } from '../base/server-session.js';
 import { type Backend, orFailWith } from '../grpc/api.js';
 import { sessionOf } from '../grpc/guarded-calls.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
-import type { ResponseHeader } from './etcd-messages.js';
 import { idOf, listedMembers } from './listed-members.js';
 
 /** Long work in short steps. Null: a step without a result. The first step freezes the state. */
@@ -103,7 +103,7 @@ export class EtcdContext implements Backend {
   }
 
   /** The header of a response. @param revision 0: without one */
-  header(revision: number = this.replica.revision): Writable<typeof ResponseHeader.fields> {
+  header(revision: number = this.replica.revision): Writable<ResponseHeader> {
     const { clusterId, term } = this.replica;
     this.#clusterId ??= clusterId === null ? null : idOf(clusterId, this.options);
     if (this.#listings !== this.replica.state?.listings) this.#findMemberId();

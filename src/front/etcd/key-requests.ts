@@ -3,7 +3,22 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { leaseIdOf64 } from '../../base/lease-id.js';
 import { counterMax } from '../../base/limits.js';
+import type {
+  Compare,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  KeyValue,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from '../../generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
@@ -24,20 +39,6 @@ import type {
   TxnResult,
 } from '../../machine/commands/key-commands.js';
 import { etcdErrors } from './etcd-errors.js';
-import type {
-  Compare,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  KeyValue,
-  PutRequest,
-  PutResponse,
-  RangeRequest,
-  RangeResponse,
-  RequestOp,
-  ResponseOp,
-  TxnRequest,
-  TxnResponse,
-} from './etcd-messages.js';
 
 /** The store's range end for "to the last key". In etcd's requests, it is one zero byte. */
 const toLastKey = new Uint8Array(0);
@@ -77,12 +78,12 @@ export function rangeOp(request: RangeRequest): RangeOp {
 }
 
 /** Limits a number to those of the store. Clients may send any 64-bit number. */
-export function counter(number: number): number {
-  return Math.min(Math.max(0, number), counterMax);
+export function counter(number: bigint): number {
+  return Math.min(Math.max(0, Number(number)), counterMax);
 }
 
 /** No key has revision 1, so a bound below 0 excludes all keys. */
-function upperBound(revision: number): number {
+function upperBound(revision: bigint): number {
   return revision < 0 ? 1 : counter(revision);
 }
 
@@ -92,12 +93,12 @@ export function putOp(request: PutRequest): PutOp {
   if (request.ignore_value && request.value.length > 0) {
     throw new GrpcFailure(etcdErrors.valueProvided);
   }
-  if (request.ignore_lease && request.lease !== 0) throw new GrpcFailure(etcdErrors.leaseProvided);
+  if (request.ignore_lease && request.lease !== 0n) throw new GrpcFailure(etcdErrors.leaseProvided);
   return {
     op: 'put',
     key,
     value: request.ignore_value ? null : request.value,
-    lease: request.ignore_lease ? null : request.lease,
+    lease: request.ignore_lease ? null : leaseIdOf64(request.lease),
     prevKv: request.prev_kv,
   };
 }
@@ -159,7 +160,11 @@ function compareOp(compare: Compare): CompareOp {
     return { ...range, relation, target: { of: 'value', value: compare.value ?? toLastKey } };
   }
   if (compare.target === 4) {
-    return { ...range, relation, target: { of: 'lease', number: compare.lease ?? 0 } };
+    return {
+      ...range,
+      relation,
+      target: { of: 'lease', number: leaseIdOf64(compare.lease ?? 0n) },
+    };
   }
   const [of, number] = numberCompared(compare);
   if (number >= 0 && number < counterMax) {
@@ -173,16 +178,16 @@ function compareOp(compare: Compare): CompareOp {
 function numberCompared(compare: Compare): readonly ['version' | 'create' | 'mod', number] {
   switch (compare.target) {
     case 1:
-      return ['create', compare.create_revision ?? 0];
+      return ['create', Number(compare.create_revision ?? 0)];
     case 2:
-      return ['mod', compare.mod_revision ?? 0];
+      return ['mod', Number(compare.mod_revision ?? 0)];
     default:
-      return ['version', compare.version ?? 0];
+      return ['version', Number(compare.version ?? 0)];
   }
 }
 
 /** A key in etcd's format. */
-export function keyValue(stored: StoredKey): Writable<typeof KeyValue.fields> {
+export function keyValue(stored: StoredKey): Writable<KeyValue> {
   return {
     key: stored.key,
     create_revision: stored.createRevision,
@@ -194,23 +199,17 @@ export function keyValue(stored: StoredKey): Writable<typeof KeyValue.fields> {
 }
 
 /** The response without its header. */
-export function rangeResponse({
-  keys,
-  more,
-  count,
-}: RangeResult): Writable<typeof RangeResponse.fields> {
+export function rangeResponse({ keys, more, count }: RangeResult): Writable<RangeResponse> {
   return { kvs: keys.map(keyValue), more, count };
 }
 
 /** The response without its header. */
-export function putResponse({ prevKv }: PutResult): Writable<typeof PutResponse.fields> {
+export function putResponse({ prevKv }: PutResult): Writable<PutResponse> {
   return prevKv === null ? {} : { prev_kv: keyValue(prevKv) };
 }
 
 /** The response without its header. */
-export function deleteRangeResponse(
-  result: DeleteRangeResult,
-): Writable<typeof DeleteRangeResponse.fields> {
+export function deleteRangeResponse(result: DeleteRangeResult): Writable<DeleteRangeResponse> {
   return { deleted: result.count, prev_kvs: result.prevKvs.map(keyValue) };
 }
 
@@ -219,7 +218,7 @@ export function deleteRangeResponse(
  * revision: the old one until something has changed, then the new one.
  * @param revision the store's after the transaction
  */
-export function txnResponse(op: TxnOp, result: TxnResult, revision: number): TxnResponse {
+export function txnResponse(op: TxnOp, result: TxnResult, revision: number): Writable<TxnResponse> {
   const before = hasChanged(result) ? revision - 1 : revision;
   return new TxnResponses(before, revision).of(op, result);
 }
@@ -239,13 +238,13 @@ class TxnResponses {
     this.#after = after;
   }
 
-  of(op: TxnOp, { succeeded, results }: TxnResult): TxnResponse {
+  of(op: TxnOp, { succeeded, results }: TxnResult): Writable<TxnResponse> {
     const ops = succeeded ? op.success : op.failure;
     const responses = results.map((result, i) => this.#response(ops[i] as KeyOp, result));
     return { succeeded, responses };
   }
 
-  #response(op: KeyOp, result: KeyResult): ResponseOp {
+  #response(op: KeyOp, result: KeyResult): Writable<ResponseOp> {
     if (result.kind === 'txn') {
       return { response_txn: { header: {}, ...this.of(op as TxnOp, result) } };
     }

@@ -3,11 +3,16 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
+import type {
+  LeaseDefinition,
+  LeaseKeepAliveResponse,
+  LeaseRequest,
+} from '../../generated/etcdserverpb/lease.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import { type Call, type Service, streaming, unary } from '../../grpc/methods.js';
-import type { Writable } from '../../grpc/protobuf.js';
+import type { Call } from '../../grpc/methods.js';
+import { type Need, toUseLease } from '../../machine/commands/auth-commands.js';
 import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
@@ -15,19 +20,9 @@ import type { RangeOp } from '../../machine/commands/key-commands.js';
 import type { LeasesListed } from '../../replica/api.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
 import { replyOf } from '../grpc/api.js';
+import type { Handlers } from '../grpc/guarded-calls.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
-import {
-  Empty,
-  HeaderOnly,
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveResponse,
-  LeaseLeasesResponse,
-  LeaseRequest,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
-} from './etcd-messages.js';
 import type { LongRanges } from './long-ranges.js';
 
 /** The shortest time to live that etcd grants with its default settings. */
@@ -36,31 +31,91 @@ const secondsMin = 2;
 /** A call receives no more renewals while this many of them wait for the log. */
 const unansweredMax = 1024;
 
+const toHoldLease = ({ ID }: LeaseRequest): Need => [toUseLease(leaseIdOf64(ID))];
+
 /** The methods by their names. */
-export function leaseService(context: EtcdContext, longRanges: LongRanges): Service {
+export function leaseService(
+  context: EtcdContext,
+  longRanges: LongRanges,
+): Handlers<LeaseDefinition> {
   const { replica } = context;
   return {
-    LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, ({ TTL, ID }, call) => {
-      if (TTL * 1000 > leaseTtlMillisMax) throw new GrpcFailure(etcdErrors.leaseTtlTooLarge);
-      const ttlMillis = Math.max(secondsMin, TTL) * 1000;
-      const lease = ID === 0 ? context.leaseId() : ID;
-      const failed = (error: ErrorInfo): void => {
-        call.fail(error.code === 'CONFLICT' ? etcdErrors.leaseExists : etcdError(error));
-      };
-      const done = (): void => {
-        call.reply({ header: context.header(), ID: lease, TTL: ttlMillis / 1000 });
-      };
-      context.execute({ op: 'grantLease', lease, ttlMillis }, call, done, failed);
-    }),
+    leaseGrant: {
+      rule: () => [],
+      handle: ({ TTL, ID }, call) => {
+        const ttlMillis = Math.max(secondsMin, Number(TTL)) * 1000;
+        if (ttlMillis > leaseTtlMillisMax) throw new GrpcFailure(etcdErrors.leaseTtlTooLarge);
+        const lease = leaseIdOf64(ID) || context.leaseId();
+        const failed = (error: ErrorInfo): void => {
+          call.fail(error.code === 'CONFLICT' ? etcdErrors.leaseExists : etcdError(error));
+        };
+        const done = (): void => {
+          call.reply({ header: context.header(), ID: lease, TTL: ttlMillis / 1000 });
+        };
+        context.execute({ op: 'grantLease', lease, ttlMillis }, call, done, failed);
+      },
+    },
 
-    LeaseRevoke: unary(LeaseRequest, HeaderOnly, ({ ID }, call) => {
-      context.execute({ op: 'revokeLease', lease: ID }, call, (reply) => {
-        const { revision } = replyOf(reply, 'leaseRevoked');
-        call.reply({ header: context.header(revision) });
-      });
-    }),
+    leaseRevoke: {
+      rule: toHoldLease,
+      handle: ({ ID }, call) => {
+        context.execute({ op: 'revokeLease', lease: leaseIdOf64(ID) }, call, (reply) => {
+          const { revision } = replyOf(reply, 'leaseRevoked');
+          call.reply({ header: context.header(revision) });
+        });
+      },
+    },
 
-    LeaseKeepAlive: streaming(LeaseRequest, LeaseKeepAliveResponse, (call) => {
+    leaseKeepAlive: keepAliveMethod(context),
+
+    leaseTimeToLive: {
+      rule: ({ ID, keys }) => (keys ? [{ access: 'read', lease: leaseIdOf64(ID) }] : []),
+      handle: (request, call) => {
+        const [ID, withKeys] = [leaseIdOf64(request.ID), request.keys];
+        const gone = (): void => call.reply({ header: context.header(), ID, TTL: -1 });
+        const answer = (status: LeaseStatus): void => {
+          const { remainingMillis, ttlMillis, keys, more } = status;
+          const TTL = Math.floor(remainingMillis / 1000);
+          const grantedTTL = Math.floor(ttlMillis / 1000);
+          const summary = { header: context.header(), ID, TTL, grantedTTL };
+          if (!more) return call.reply({ ...summary, keys });
+          // etcd's answer has all keys, also those that one of our own could not hold.
+          longRanges.answer(rangeAround(context, ID), call, {
+            summary: () => summary,
+            part: (page) => ({
+              keys: page.filter(({ lease }) => lease === ID).map(({ key }) => key),
+            }),
+          });
+        };
+        replica.lease({ lease: ID, withKeys }, 'linearizable', (outcome) => {
+          if (!outcome.ok && outcome.error.code === 'LEASE_NOT_FOUND') gone();
+          else orFail(call, answer)(outcome);
+        });
+      },
+    },
+
+    leaseLeases: {
+      rule: () => [{ access: 'read', lease: 'all' }],
+      handle: (_request, call) => {
+        const all: { readonly ID: LeaseId }[] = [];
+        const answer = orFail(call, ({ leases, more }: LeasesListed) => {
+          for (const ID of leases) all.push({ ID });
+          if (more) next(leases.at(-1) ?? 0, 'stale');
+          else call.reply({ header: context.header(), leases: all });
+        });
+        const next = (after: LeaseId, consistency: 'linearizable' | 'stale'): void => {
+          replica.leases({ after, limit: leasesPerCommandMax }, consistency, answer);
+        };
+        next(0, 'linearizable');
+      },
+    },
+  };
+}
+
+function keepAliveMethod(context: EtcdContext): Handlers<LeaseDefinition>['leaseKeepAlive'] {
+  return {
+    rule: toHoldLease,
+    open: (call) => {
       // The client may stop sending before it has all its answers.
       let unanswered = 0;
       let hasEnded = false;
@@ -71,7 +126,7 @@ export function leaseService(context: EtcdContext, longRanges: LongRanges): Serv
         message: ({ ID }) => {
           unanswered += 1;
           if (unanswered === unansweredMax) call.setPaused(true);
-          keepAlive(context, call, ID, () => {
+          keepAlive(context, call, leaseIdOf64(ID), () => {
             unanswered -= 1;
             if (unanswered === unansweredMax - 1) call.setPaused(false);
             endIfDone();
@@ -83,42 +138,7 @@ export function leaseService(context: EtcdContext, longRanges: LongRanges): Serv
         },
         cancelled: () => undefined,
       };
-    }),
-
-    LeaseTimeToLive: unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, (request, call) => {
-      const { ID, keys: withKeys } = request;
-      const gone = (): void => call.reply({ header: context.header(), ID, TTL: -1 });
-      const answer = (status: LeaseStatus): void => {
-        const { remainingMillis, ttlMillis, keys, more } = status;
-        const TTL = Math.floor(remainingMillis / 1000);
-        const summary = { header: context.header(), ID, TTL, grantedTTL: ttlMillis / 1000 };
-        if (!more) return call.reply({ ...summary, keys });
-        // etcd's answer has all keys, also those that one of our own could not hold.
-        longRanges.answer(rangeAround(context, ID), call, {
-          summary: () => summary,
-          part: (page) => ({
-            keys: page.filter(({ lease }) => lease === ID).map(({ key }) => key),
-          }),
-        });
-      };
-      replica.lease({ lease: ID, withKeys }, 'linearizable', (outcome) => {
-        if (!outcome.ok && outcome.error.code === 'LEASE_NOT_FOUND') gone();
-        else orFail(call, answer)(outcome);
-      });
-    }),
-
-    LeaseLeases: unary(Empty, LeaseLeasesResponse, (_request, call) => {
-      const all: { readonly ID: LeaseId }[] = [];
-      const answer = orFail(call, ({ leases, more }: LeasesListed) => {
-        for (const ID of leases) all.push({ ID });
-        if (more) next(leases.at(-1) ?? 0, 'stale');
-        else call.reply({ header: context.header(), leases: all });
-      });
-      const next = (after: LeaseId, consistency: 'linearizable' | 'stale'): void => {
-        replica.leases({ after, limit: leasesPerCommandMax }, consistency, answer);
-      };
-      next(0, 'linearizable');
-    }),
+    },
   };
 }
 
@@ -136,7 +156,7 @@ function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
 /** Renews a lease. Answers with a time to live of 0 seconds if it is gone. */
 function keepAlive(
   context: EtcdContext,
-  call: Call<Writable<typeof LeaseKeepAliveResponse.fields>>,
+  call: Call<LeaseKeepAliveResponse>,
   ID: LeaseId,
   answered: () => void,
 ): void {

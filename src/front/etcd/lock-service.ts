@@ -9,11 +9,18 @@
 import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
 import { errorTable } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
+import type {
+  ElectionDefinition,
+  LeaderRequest,
+  LeaderResponse,
+  ResignRequest,
+} from '../../generated/v3electionpb/election.js';
+import type { LockDefinition, LockRequest } from '../../generated/v3lockpb/lock.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
-import type { Writable } from '../../grpc/protobuf.js';
+import type { Call } from '../../grpc/methods.js';
+import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
 import { type Order, wholeRange } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
@@ -28,22 +35,10 @@ import type {
 import type { ClientWatches } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
 import { replyOf } from '../grpc/api.js';
-import { checkWhileWaiting } from '../grpc/guarded-calls.js';
+import { checkWhileWaiting, type Handlers } from '../grpc/guarded-calls.js';
 import { LockTurn, type Place } from '../grpc/lock-turn.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
-import {
-  CampaignRequest,
-  CampaignResponse,
-  HeaderOnly,
-  LeaderRequest,
-  LeaderResponse,
-  LockRequest,
-  LockResponse,
-  ProclaimRequest,
-  ResignRequest,
-  UnlockRequest,
-} from './etcd-messages.js';
 import { keyValue } from './key-requests.js';
 
 /** Time to live of the lease for a client that brings none, milliseconds. */
@@ -66,77 +61,109 @@ const expired: GrpcError = {
 /** Receives a place when it is the first. */
 type Taken = (place: Place & { readonly lease: LeaseId }) => void;
 
-/** The methods of Lock by their names. */
-export function lockService(context: EtcdContext): Service {
-  return {
-    Lock: unary(LockRequest, LockResponse, ({ name, lease }, call) => {
-      new Turn(context, call, name, new Uint8Array(0)).take(lease, ({ key }) => {
-        call.reply({ header: context.header(), key });
-      });
-    }),
+/** Without a lease, the key is not known yet. The machine checks it later. */
+const toQueue = ({ name, lease }: LockRequest): Need => [
+  toRead(queueOf(name)),
+  ...(lease === 0n ? [] : [toWrite({ key: placeOf(name, lease), end: null })]),
+];
 
-    Unlock: unary(UnlockRequest, HeaderOnly, ({ key }, call) => {
-      if (key.length === 0)
-        throw new GrpcFailure({ ...etcdErrors.emptyKey, code: statusCode.unknown });
-      const command = { op: 'deleteRange', key, end: null, prevKv: false } as const;
-      execute(context, command, call, (reply) => {
-        call.reply({ header: context.header(replyOf(reply, 'deleted').revision) });
-      });
-    }),
+const toLead = ({ leader }: ResignRequest): Need =>
+  leader === undefined ? [] : [toWrite({ key: leader.key, end: null })];
+
+const toSeeLeader = ({ name }: LeaderRequest): Need => [toRead(queueOf(name))];
+
+/** The methods of Lock by their names. */
+export function lockService(context: EtcdContext): Handlers<LockDefinition> {
+  return {
+    lock: {
+      rule: toQueue,
+      handle: ({ name, lease }, call) => {
+        new Turn(context, call, name, new Uint8Array(0)).take(leaseIdOf64(lease), ({ key }) => {
+          call.reply({ header: context.header(), key });
+        });
+      },
+    },
+
+    unlock: {
+      rule: ({ key }) => [toWrite({ key, end: null })],
+      handle: ({ key }, call) => {
+        if (key.length === 0)
+          throw new GrpcFailure({ ...etcdErrors.emptyKey, code: statusCode.unknown });
+        const command = { op: 'deleteRange', key, end: null, prevKv: false } as const;
+        execute(context, command, call, (reply) => {
+          call.reply({ header: context.header(replyOf(reply, 'deleted').revision) });
+        });
+      },
+    },
   };
 }
 
 /** The methods of Election by their names. */
-export function electionService(context: EtcdContext): Service {
+export function electionService(context: EtcdContext): Handlers<ElectionDefinition> {
   return {
-    Campaign: unary(CampaignRequest, CampaignResponse, ({ name, lease, value }, call) => {
-      new Turn(context, call, name, value).take(lease, (place) => {
-        const leader = { name, key: place.key, rev: place.createRevision, lease: place.lease };
-        call.reply({ header: context.header(), leader });
-      });
-    }),
+    campaign: {
+      rule: toQueue,
+      handle: ({ name, lease, value }, call) => {
+        new Turn(context, call, name, value).take(leaseIdOf64(lease), (place) => {
+          const leader = { name, key: place.key, rev: place.createRevision, lease: place.lease };
+          call.reply({ header: context.header(), leader });
+        });
+      },
+    },
 
-    Proclaim: unary(ProclaimRequest, HeaderOnly, ({ leader, value }, call) => {
-      if (leader === undefined) throw new GrpcFailure(noLeaderKey);
-      const { lease } = leader;
-      const put = { op: 'put', key: leader.key, value, lease, prevKv: false } as const;
-      ifCreatedAt(
-        context,
-        call,
-        { key: leader.key, createRevision: leader.rev },
-        [put],
-        (result, revision) => {
-          if (result.succeeded) call.reply({ header: context.header(revision) });
-          else call.fail(notLeader);
-        },
-      );
-    }),
+    proclaim: {
+      rule: toLead,
+      handle: ({ leader, value }, call) => {
+        if (leader === undefined) throw new GrpcFailure(noLeaderKey);
+        const lease = leaseIdOf64(leader.lease);
+        const put = { op: 'put', key: leader.key, value, lease, prevKv: false } as const;
+        ifCreatedAt(
+          context,
+          call,
+          { key: leader.key, createRevision: leader.rev },
+          [put],
+          (result, revision) => {
+            if (result.succeeded) call.reply({ header: context.header(revision) });
+            else call.fail(notLeader);
+          },
+        );
+      },
+    },
 
-    Leader: unary(LeaderRequest, LeaderResponse, ({ name }, call) => {
-      read(context, call, firstOf(name), ([first], revision) => {
-        if (first === undefined) call.fail(noLeader);
-        else call.reply({ header: context.header(revision), kv: keyValue(first) });
-      });
-    }),
+    leader: {
+      rule: toSeeLeader,
+      handle: ({ name }, call) => {
+        read(context, call, firstOf(name), ([first], revision) => {
+          if (first === undefined) call.fail(noLeader);
+          else call.reply({ header: context.header(revision), kv: keyValue(first) });
+        });
+      },
+    },
 
-    Observe: serverStreaming(LeaderRequest, LeaderResponse, ({ name }, call) => {
-      const observer = new Observer(context, call, name);
-      call.onCancelled(() => observer.stop());
-    }),
+    observe: {
+      rule: toSeeLeader,
+      handle: ({ name }, call) => {
+        const observer = new Observer(context, call, name);
+        call.onCancelled(() => observer.stop());
+      },
+    },
 
-    Resign: unary(ResignRequest, HeaderOnly, ({ leader }, call) => {
-      if (leader === undefined) throw new GrpcFailure(noLeaderKey);
-      const remove = { op: 'deleteRange', key: leader.key, end: null, prevKv: false } as const;
-      ifCreatedAt(
-        context,
-        call,
-        { key: leader.key, createRevision: leader.rev },
-        [remove],
-        (_result, revision) => {
-          call.reply({ header: context.header(revision) });
-        },
-      );
-    }),
+    resign: {
+      rule: toLead,
+      handle: ({ leader }, call) => {
+        if (leader === undefined) throw new GrpcFailure(noLeaderKey);
+        const remove = { op: 'deleteRange', key: leader.key, end: null, prevKv: false } as const;
+        ifCreatedAt(
+          context,
+          call,
+          { key: leader.key, createRevision: leader.rev },
+          [remove],
+          (_result, revision) => {
+            call.reply({ header: context.header(revision) });
+          },
+        );
+      },
+    },
   };
 }
 
@@ -187,13 +214,13 @@ function read<R>(
 }
 
 /** All places of a queue. */
-export function queueOf(name: Uint8Array): KeyRange {
+function queueOf(name: Uint8Array): KeyRange {
   // `0` comes right after `/`.
   return { key: withSuffix(name, '/'), end: withSuffix(name, '0') };
 }
 
 /** The key that a lease has in a queue. */
-export function placeOf(name: Uint8Array, lease: LeaseId): Uint8Array {
+function placeOf(name: Uint8Array, lease: LeaseId): Uint8Array {
   return withSuffix(name, `/${lease.toString(16)}`);
 }
 
@@ -274,17 +301,13 @@ class Turn<R> {
 /** Sends a client each new leader, and each value that a leader proclaims. */
 class Observer {
   readonly #context: EtcdContext;
-  readonly #call: Call<Writable<typeof LeaderResponse.fields>>;
+  readonly #call: Call<LeaderResponse>;
   readonly #name: Uint8Array;
   readonly #watches: ClientWatches;
   /** Null: there is no leader, so the next key that is put belongs to one. */
   #leader: Uint8Array | null = null;
 
-  constructor(
-    context: EtcdContext,
-    call: Call<Writable<typeof LeaderResponse.fields>>,
-    name: Uint8Array,
-  ) {
+  constructor(context: EtcdContext, call: Call<LeaderResponse>, name: Uint8Array) {
     this.#context = context;
     this.#call = call;
     this.#name = name;

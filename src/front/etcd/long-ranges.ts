@@ -14,6 +14,7 @@ import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import { mebibyte } from '../../base/units.js';
 import type { Call, ReplyPart } from '../../grpc/methods.js';
+import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
 import type { KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
 import { type EtcdContext, responseLimits } from './etcd-context.js';
@@ -22,9 +23,9 @@ import { etcdError, etcdErrors } from './etcd-errors.js';
 /** How a response is made of the keys of a range. */
 export interface ResponseOfKeys<Response> {
   /** Its fields without the list. @param more the range has more keys than its limit */
-  readonly summary: (more: boolean) => Response;
+  readonly summary: (more: boolean) => Writable<Response>;
   /** A part of its list. */
-  readonly part: (keys: readonly KeyValue[]) => Response;
+  readonly part: (keys: readonly KeyValue[]) => Writable<Response>;
 }
 
 /** A page is the server's own read, with the limits of a reply. */
@@ -47,8 +48,8 @@ interface Page {
 }
 
 /** A range that is being answered. */
-interface LongRange extends ResponseOfKeys<unknown> {
-  readonly call: Call<unknown>;
+interface LongRange extends ResponseOfKeys<object> {
+  readonly call: Call<object>;
   /** The keys that are not measured yet, at a fixed revision, and the length of the others. */
   unmeasured: RangeOp;
   bytes: number;
@@ -70,7 +71,11 @@ export class LongRanges {
   }
 
   /** @param op sorted by key, and with a revision that was read in this turn */
-  answer<Response>(op: RangeOp, call: Call<Response>, response: ResponseOfKeys<Response>): void {
+  answer<Response extends object>(
+    op: RangeOp,
+    call: Call<Response>,
+    response: ResponseOfKeys<Response>,
+  ): void {
     const release = this.#context.state.keyChanges.hold(op.revision);
     const unmeasured: RangeOp = { ...op, local, page: 'next' };
     const pages = { bytes: 0, kept: new Queue<ReplyPart>(), unkept: null };

@@ -4,27 +4,29 @@
 
 import { etcdVersion } from '../../base/etcd-version.js';
 import { memberReference } from '../../base/member-reference.js';
+import type {
+  AlarmRequest,
+  AlarmResponse,
+  AlarmType,
+  MaintenanceDefinition,
+  StatusResponse,
+} from '../../generated/etcdserverpb/cluster.js';
 import { GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
-import type { ValueOf, Writable } from '../../grpc/protobuf.js';
+import type { Call } from '../../grpc/methods.js';
+import type { Writable } from '../../grpc/protobuf.js';
+import {
+  action,
+  type Need,
+  toChangeMembers,
+  toRead,
+  toWrite,
+} from '../../machine/commands/auth-commands.js';
 import type { Alarm } from '../../machine/commands/cluster-commands.js';
 import { replyOf } from '../grpc/api.js';
-import { passOf } from '../grpc/guarded-calls.js';
+import { type Handlers, passOf } from '../grpc/guarded-calls.js';
 import { isLearner, memberWith } from './cluster-service.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';
-import {
-  AlarmRequest,
-  AlarmResponse,
-  DowngradeRequest,
-  Empty,
-  HashKVRequest,
-  HashResponse,
-  HeaderOnly,
-  MoveLeaderRequest,
-  SnapshotResponse,
-  StatusResponse,
-} from './etcd-messages.js';
 import { listedMembers } from './listed-members.js';
 import { LongCalls } from './long-calls.js';
 
@@ -36,70 +38,96 @@ const alarmTypes = [undefined, 'NOSPACE', 'CORRUPT'] as const;
 /** The actions of Alarm by their numbers. */
 const [list, raise, clear] = [0, 1, 2];
 
+const toHash = (): Need => [toRead(action('storage'))];
+
 /** The methods by their names. */
-export function maintenanceService(context: EtcdContext): Service {
+export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDefinition> {
   const { replica, options } = context;
   const longCalls = new LongCalls(context.clock);
   return {
-    Status: unary(Empty, StatusResponse, (_request, call) => call.reply(statusOf(context))),
+    status: {
+      rule: 'user',
+      handle: (_request, call) => call.reply(statusOf(context)),
+    },
 
-    Alarm: unary(AlarmRequest, AlarmResponse, (request, call) => alarm(context, request, call)),
+    alarm: {
+      rule: (request) => (request.action === list ? [] : [toWrite(action('alarms'))]),
+      handle: (request, call) => alarm(context, request, call),
+    },
 
-    Defragment: unary(Empty, HeaderOnly, (_request, call) => {
-      const shrunk = options.storeFile?.()?.shrink() ?? Promise.resolve(null);
-      void shrunk.then((error) => {
-        if (call.isOver) return;
-        if (error === null) call.reply({});
-        else call.fail({ code: statusCode.unavailable, message: `quorate: ${error.message}` });
-      });
-    }),
+    defragment: {
+      rule: () => [toWrite(action('storage'))],
+      handle: (_request, call) => {
+        const shrunk = options.storeFile?.()?.shrink() ?? Promise.resolve(null);
+        void shrunk.then((error) => {
+          if (call.isOver) return;
+          if (error === null) call.reply({});
+          else call.fail({ code: statusCode.unavailable, message: `quorate: ${error.message}` });
+        });
+      },
+    },
 
     // etcd's hash covers its whole file, which no other program can have.
-    Hash: unary(Empty, HashResponse, (_request, call) => {
-      const { state } = context;
-      const header = context.header();
-      longCalls.run(call, options.storage.hash(state, state.revision), (hash) => {
-        call.reply({ header, hash });
-      });
-    }),
+    hash: {
+      rule: toHash,
+      handle: (_request, call) => {
+        const { state } = context;
+        const header = context.header();
+        longCalls.run(call, options.storage.hash(state, state.revision), (hash) => {
+          call.reply({ header, hash });
+        });
+      },
+    },
 
-    HashKV: unary(HashKVRequest, HashResponse, ({ revision }, call) => {
-      const { state } = context;
-      const { compactedRevision } = state.keyChanges;
-      const hash_revision = revision > 0 ? revision : state.revision;
-      if (hash_revision < compactedRevision) throw new GrpcFailure(etcdErrors.compacted);
-      if (hash_revision > state.revision) throw new GrpcFailure(etcdErrors.futureRevision);
-      const header = context.header();
-      longCalls.run(call, options.storage.hash(state, hash_revision), (hash) => {
-        call.reply({ header, hash, compact_revision: compactedRevision || -1, hash_revision });
-      });
-    }),
+    hashKV: {
+      rule: toHash,
+      handle: ({ revision }, call) => {
+        const { state } = context;
+        const { compactedRevision } = state.keyChanges;
+        const hash_revision = revision > 0 ? Number(revision) : state.revision;
+        if (hash_revision < compactedRevision) throw new GrpcFailure(etcdErrors.compacted);
+        if (hash_revision > state.revision) throw new GrpcFailure(etcdErrors.futureRevision);
+        const header = context.header();
+        longCalls.run(call, options.storage.hash(state, hash_revision), (hash) => {
+          call.reply({ header, hash, compact_revision: compactedRevision || -1, hash_revision });
+        });
+      },
+    },
 
-    Snapshot: serverStreaming(Empty, SnapshotResponse, (_request, call) => {
-      longCalls.run(call, options.storage.snapshot(context.state), ({ bytes, remaining }) => {
-        call.send({ blob: bytes, remaining_bytes: remaining, version: storageVersion });
-      });
-    }),
+    snapshot: {
+      rule: 'root',
+      handle: (_request, call) => {
+        longCalls.run(call, options.storage.snapshot(context.state), ({ bytes, remaining }) => {
+          call.send({ blob: bytes, remaining_bytes: remaining, version: storageVersion });
+        });
+      },
+    },
 
-    MoveLeader: unary(MoveLeaderRequest, HeaderOnly, ({ targetID }, call) => {
-      if (replica.status().self.role !== 'leader') throw new GrpcFailure(etcdErrors.notLeader);
-      const target = memberWith(listedMembers(replica, options), targetID)?.member;
-      if (target?.role !== 'voter') throw new GrpcFailure(etcdErrors.badTransferee);
-      const answer = orFail(call, () => call.reply({}));
-      context.gate.operate(
-        passOf(call),
-        { type: 'transferLeader', to: memberReference(target.memberId) },
-        answer,
-      );
-    }),
+    moveLeader: {
+      rule: toChangeMembers,
+      handle: ({ targetID }, call) => {
+        if (replica.status().self.role !== 'leader') throw new GrpcFailure(etcdErrors.notLeader);
+        const target = memberWith(listedMembers(replica, options), targetID)?.member;
+        if (target?.role !== 'voter') throw new GrpcFailure(etcdErrors.badTransferee);
+        const answer = orFail(call, () => call.reply({}));
+        context.gate.operate(
+          passOf(call),
+          { type: 'transferLeader', to: memberReference(target.memberId) },
+          answer,
+        );
+      },
+    },
 
-    Downgrade: unary(DowngradeRequest, HeaderOnly, ({ action }, call) => {
-      call.fail(action === 2 ? etcdErrors.noDowngrade : etcdErrors.invalidDowngrade);
-    }),
+    downgrade: {
+      rule: 'root',
+      handle: (request, call) => {
+        call.fail(request.action === 2 ? etcdErrors.noDowngrade : etcdErrors.invalidDowngrade);
+      },
+    },
   };
 }
 
-function statusOf(context: EtcdContext): Writable<typeof StatusResponse.fields> {
+function statusOf(context: EtcdContext): Writable<StatusResponse> {
   const { replica, options } = context;
   const { term, appliedIndex, commitIndex, leader, self } = replica.status();
   const listed = listedMembers(replica, options);
@@ -118,7 +146,7 @@ function statusOf(context: EtcdContext): Writable<typeof StatusResponse.fields> 
     storageVersion,
     dbSize: dbSizeInUse + fileBytes - usedBytes,
     dbSizeInUse,
-    dbSizeQuota: limit,
+    dbSizeQuota: Number.isFinite(limit) ? Math.floor(limit) : 0,
     leader: leading?.listing.id ?? 0,
     raftIndex: commitIndex,
     raftTerm: term,
@@ -132,28 +160,23 @@ function statusOf(context: EtcdContext): Writable<typeof StatusResponse.fields> 
   };
 }
 
-function alarm(
-  context: EtcdContext,
-  request: ValueOf<typeof AlarmRequest>,
-  call: Call<Writable<typeof AlarmResponse.fields>>,
-): void {
-  const { action } = request;
+function alarm(context: EtcdContext, request: AlarmRequest, call: Call<AlarmResponse>): void {
   const type = alarmTypes[request.alarm];
   const answer = (all: readonly Alarm[]): void => {
     const alarms = all.map((one) => ({
       memberID: one.member,
-      alarm: alarmTypes.indexOf(one.type),
+      alarm: alarmTypes.indexOf(one.type) as AlarmType,
     }));
     call.reply({ header: context.header(), alarms });
   };
-  if (action === list) {
+  if (request.action === list) {
     context.whenCurrent(call, () => {
       answer(alarmsOf(context).filter((one) => request.alarm === 0 || one.type === type));
     });
-  } else if (type === undefined || (action !== raise && action !== clear)) answer([]);
+  } else if (type === undefined || ![raise, clear].includes(request.action)) answer([]);
   else {
-    const member = BigInt.asUintN(64, BigInt(request.memberID));
-    const isRaised = action === raise;
+    const member = request.memberID;
+    const isRaised = request.action === raise;
     context.execute({ op: 'setAlarm', type, member, isRaised }, call, (reply) => {
       answer(isRaised || replyOf(reply, 'alarmSet').wasRaised ? [{ type, member }] : []);
     });

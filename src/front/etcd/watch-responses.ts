@@ -6,14 +6,13 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import type { Event, WatchResponse } from '../../generated/etcdserverpb/kv.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { Event, WatchResponse } from './etcd-messages.js';
 
-/** A message of the call. */
-export type Response = Writable<typeof WatchResponse.fields>;
+type Response = Writable<WatchResponse>;
 
-type Events = Writable<typeof Event.fields>[];
+type Events = Writable<Event>[];
 
 /** Most bytes of joined revisions. etcd joins 1,000, and so exceeds the limits of its clients. */
 const joinedBytesMax = 512 * 1024;
@@ -32,13 +31,13 @@ function bytesOf(events: Events): number {
 
 /** Joins and sends the responses of one call of Watch, in order. */
 export class WatchResponses {
-  readonly #call: Call<Response>;
+  readonly #call: Call<WatchResponse>;
   readonly #clock: Clock;
   /** What is not sent yet, by the id of its watch. */
   readonly #joined = new Map<number, Response & { readonly events: Events }>();
   #joinedBytes = 0;
 
-  constructor(call: Call<Response>, clock: Clock) {
+  constructor(call: Call<WatchResponse>, clock: Clock) {
     this.#call = call;
     this.#clock = clock;
   }

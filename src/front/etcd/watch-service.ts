@@ -9,27 +9,28 @@
 
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type {
+  Event,
+  WatchCreateRequest,
+  WatchDefinition,
+  WatchRequest,
+  WatchResponse,
+} from '../../generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../grpc/grpc-status.js';
-import { type Call, type MessageReceiver, type Service, streaming } from '../../grpc/methods.js';
+import type { Call, MessageReceiver } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
 import { watchedBytes } from '../../wire/client/client-codec.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
-import { denialOf, passOf } from '../grpc/guarded-calls.js';
+import { denialOf, type Handlers, passOf } from '../grpc/guarded-calls.js';
 import { type EtcdContext, responseLimits } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
-import {
-  type Event,
-  type WatchCreateRequest,
-  WatchRequest,
-  WatchResponse,
-} from './etcd-messages.js';
-import { keyRange, keyValue } from './key-requests.js';
-import { type Response, WatchResponses } from './watch-responses.js';
+import { counter, keyRange, keyValue } from './key-requests.js';
+import { WatchResponses } from './watch-responses.js';
 
 type Change = {
-  -readonly [K in keyof Writable<typeof Event.fields>]: Writable<typeof Event.fields>[K];
+  -readonly [K in keyof Writable<Event>]: Writable<Event>[K];
 };
 
 /** See `EtcdOptions`. */
@@ -53,7 +54,9 @@ const noWatch = -1;
 
 /** A watch as the client requested it. */
 interface Watch {
-  readonly request: Pick<WatchCreateRequest, 'fragment' | 'progress_notify' | 'start_revision'>;
+  readonly request: Pick<WatchCreateRequest, 'fragment' | 'progress_notify'>;
+  /** The first revision that it asks for; 0: the next one. */
+  readonly startRevision: number;
   readonly need: Need;
   /** Its estimated memory, bytes. */
   readonly cost: number;
@@ -72,16 +75,19 @@ interface Watch {
 }
 
 /** The methods by their names. */
-export function watchService(context: EtcdContext): Service {
+export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
   const held: Held = { watches: 0, changes: 0 };
   return {
-    Watch: streaming(WatchRequest, WatchResponse, (call) => new WatchCall(context, call, held)),
+    watch: {
+      rule: 'itself',
+      open: (call) => new WatchCall(context, call, held),
+    },
   };
 }
 
 class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #context: EtcdContext;
-  readonly #call: Call<Response>;
+  readonly #call: Call<WatchResponse>;
   readonly #held: Held;
   readonly #responses: WatchResponses;
   readonly #watches: ClientWatches;
@@ -95,7 +101,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #looksAgain = false;
   #progressTimer: Timer | null = null;
 
-  constructor(context: EtcdContext, call: Call<Response>, held: Held) {
+  constructor(context: EtcdContext, call: Call<WatchResponse>, held: Held) {
     this.#context = context;
     this.#call = call;
     this.#held = held;
@@ -256,7 +262,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (denial !== null) return refuse(reasonOf(gate.decide(pass, 'Watch', denial) ?? denial));
     const excess = gate.limits.watchFault(pass, this.#watches);
     if (excess !== null) return refuse(`quorate: ${excess.message}`);
-    const startRevision = request.start_revision > 0 ? request.start_revision : revision + 1;
+    const startRevision = counter(request.start_revision) || revision + 1;
     const [noPuts, noDeletes] = [request.filters.includes(0), request.filters.includes(1)];
     if (range.end === range.key) {
       refuse('mvcc: watcher range is empty');
@@ -277,10 +283,11 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     // The request is valid, so only this server cannot serve it now.
     if (error !== null) return this.#sendAway();
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
-    const { fragment, progress_notify, start_revision } = request;
+    const { fragment, progress_notify } = request;
     this.#held.watches += cost;
     this.#byId.set(id, {
-      request: { fragment, progress_notify, start_revision },
+      request: { fragment, progress_notify },
+      startRevision: counter(request.start_revision),
       need,
       cost,
       createdAt: revision,
@@ -348,8 +355,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const behind = new Set(progress.behind);
     return {
       revision,
-      isUpToDate: ([id, { request, createdAt }]) =>
-        !behind.has(id) && revision >= Math.max(request.start_revision, createdAt),
+      isUpToDate: ([id, { startRevision, createdAt }]) =>
+        !behind.has(id) && revision >= Math.max(startRevision, createdAt),
     };
   }
 }

@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { Usage } from '../../base/usage.js';
 import type { GrpcError } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, Service } from '../../grpc/methods.js';
 import type { Reply } from '../../machine/commands/commands.js';
@@ -40,6 +41,10 @@ export interface Api {
   readonly jsonPaths: Readonly<Record<string, string>>;
   /** Whether unknown fields in JSON are an error. Otherwise they are ignored. */
   readonly isStrict: boolean;
+  /** How much of each of its limits is used. */
+  readonly usages?: () => readonly Usage[];
+  /** Called before its replica ends, while its calls can still send. */
+  readonly leave?: () => void;
   /** `token` is the header `authorization`. */
   readonly pages?: Readonly<
     Record<string, (query: URLSearchParams, client: ClientPath, token: string | undefined) => Page>

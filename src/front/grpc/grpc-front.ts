@@ -174,6 +174,7 @@ export class GrpcFront implements Front {
 
   /** Clients resume their watches at another server. */
   leave(): void {
+    for (const api of this.apis) api.leave?.();
     this.#served?.session.stop();
     this.#served?.local.stop();
     this.#served?.gate.stop();

@@ -1,6 +1,6 @@
 /**
- * Puts a check of permissions around methods. An API lists what each of its methods needs. What is
- * not listed needs root.
+ * Makes services of a generated definition and its methods. Each method states what its caller
+ * needs, and gets a check of permissions around it.
  *
  * Invariants: a method gets no request that its caller may not make. A call that only reads is
  * checked again before it is answered, and a long one ends when its caller loses the permission.
@@ -15,12 +15,14 @@ import type {
   ClientPath,
   MessageReceiver,
   Method,
+  MethodDefinition,
   ReplyPart,
   Service,
+  ServiceDefinition,
 } from '../../grpc/methods.js';
-import type { Fields, MessageOf, MessageType } from '../../grpc/protobuf.js';
+import type { MessageType } from '../../grpc/protobuf.js';
 import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
-import { type Gate, Pass, type Protocol, type Writer } from '../base/gate.js';
+import { type Gate, Pass, type Protocol, permissionsUnknown, type Writer } from '../base/gate.js';
 
 /** What a request needs. It may throw GrpcFailure. */
 type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Need;
@@ -29,44 +31,95 @@ type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Ne
  * Who may call a method:
  * - `anyone`: it needs no login.
  * - `user`: any login, also while there is no leader. It must show no keys or records.
+ * - `status`: the same, and clients with `seesStatus`.
  * - `itself`: the method catches up (`LocalState`), and asks `denialOf` for each part of the call.
+ * - `root`: users with the role root.
  * - a function: those who have what it returns for the request.
  */
-export type Rule = 'anyone' | 'user' | 'itself' | NeedOf<never>;
+export type Rule<Request> = 'anyone' | 'user' | 'status' | 'itself' | 'root' | NeedOf<Request>;
 
-/** Makes a rule for requests of a type. */
-export function needs<F extends Fields>(_type: MessageType<F>, need: NeedOf<MessageOf<F>>): Rule {
-  return need;
+/** A method with one request. It answers now or later, and may throw GrpcFailure. */
+export interface Handler<Request, Response> {
+  readonly rule: Rule<Request>;
+  /** The rule is only checked against the newest permissions of the cluster. */
+  readonly catchesUp?: boolean;
+  readonly handle: (request: Request, call: Call<Response>) => void;
 }
+
+/** A method with many requests. */
+interface StreamHandler<Request, Response> {
+  readonly rule: Rule<Request>;
+  /** See `Method`. */
+  readonly requestBytesMax?: number;
+  readonly open: (call: Call<Response>) => MessageReceiver<Request>;
+}
+
+type ValueOf<Type> = Type extends MessageType<infer Value> ? Value : never;
+
+/** The request of a method. */
+export type RequestOf<M extends MethodDefinition> = ValueOf<M['requestType']>;
+
+/** The response of a method. */
+export type ResponseOf<M extends MethodDefinition> = ValueOf<M['responseType']>;
+
+/** What serves a method. @typeParam Request its request, if the generated type is too wide */
+export type HandlerOf<
+  M extends MethodDefinition,
+  Request = RequestOf<M>,
+> = M['requestStream'] extends true
+  ? StreamHandler<Request, ResponseOf<M>>
+  : Handler<Request, ResponseOf<M>>;
+
+/** What serves all methods of a service. So no method compiles without its rule. */
+export type Handlers<D extends ServiceDefinition> = {
+  readonly [Name in keyof D['methods']]: HandlerOf<D['methods'][Name]>;
+};
 
 /** How an API is protected. */
 export interface Guard {
   readonly gate: Gate;
   readonly protocol: Protocol;
-  /** By the name of a method, without that of its service. */
-  readonly rules: Readonly<Record<string, Rule>>;
   /** Translates an error for the clients of the API. */
   readonly errorOf: (error: ErrorInfo) => GrpcError;
+  /** See `Method`. */
+  readonly malformed?: Method['malformed'];
 }
 
-/** Protects all methods of services. */
-export function guarded(
+/** Makes a protected service. @returns it under its full name */
+export function serviceOf<D extends ServiceDefinition>(
   guard: Guard,
-  services: Readonly<Record<string, Service>>,
+  definition: D,
+  handlers: NoInfer<Handlers<D>>,
 ): Readonly<Record<string, Service>> {
-  const protect = (name: string, method: Method): Method => {
-    const rule = guard.rules[name] ?? needsRoot;
-    if (rule === 'anyone') return method;
-    const check = { name, rule };
-    if ('open' in method) {
-      return { ...method, open: (call) => new GuardedCall(guard, check, call).open(method.open) };
-    }
-    const isLong = method.sendsMany === true;
-    const handle = (request: never, call: Call<never>): void =>
-      new GuardedCall(guard, check, call).handle(request, method.handle, isLong);
-    return { ...method, handle };
+  const methods = Object.entries(definition.methods).map(([key, method]) => {
+    const handler = handlers[key] as Handler<never, never> | StreamHandler<never, never>;
+    return [method.name, methodOf(guard, method, handler)];
+  });
+  return { [definition.fullName]: Object.fromEntries(methods) };
+}
+
+function methodOf(
+  guard: Guard,
+  { name, requestType, responseType, responseStream }: MethodDefinition,
+  handler: Handler<never, never> | StreamHandler<never, never>,
+): Method {
+  const { rule } = handler;
+  const method = {
+    ...handler,
+    request: requestType,
+    response: responseType,
+    malformed: guard.malformed,
   };
-  return mapValues(services, (_, service) => mapValues(service, protect));
+  const plain =
+    'open' in method || !responseStream ? method : { ...method, sendsMany: true as const };
+  if (rule === 'anyone') return plain;
+  const check = { name, rule, catchesUp: 'catchesUp' in handler && handler.catchesUp === true };
+  if ('open' in plain) {
+    return { ...plain, open: (call) => new GuardedCall(guard, check, call).open(plain.open) };
+  }
+  const handle = (request: never, call: Call<never>): void =>
+    new GuardedCall(guard, check, call).handle(request, plain.handle, responseStream);
+  return { ...plain, handle };
 }
 
 /** The session for the writes of a call. Do not keep it. */
@@ -93,20 +146,13 @@ export function passOf<R>(call: Call<R>): Pass {
   return call.pass;
 }
 
-function needsRoot(): Need {
-  return 'root';
-}
-
-function mapValues<T>(all: Readonly<Record<string, T>>, map: (name: string, value: T) => T) {
-  return Object.fromEntries(Object.entries(all).map(([name, value]) => [name, map(name, value)]));
-}
-
 const nothing = (): void => undefined;
 
 /** The name of a method, and its rule. */
 interface Check {
   readonly name: string;
-  readonly rule: Exclude<Rule, 'anyone'>;
+  readonly rule: Exclude<Rule<never>, 'anyone'>;
+  readonly catchesUp: boolean;
 }
 
 /** A call as its method sees it. */
@@ -115,6 +161,7 @@ class GuardedCall implements Call<never> {
   readonly #guard: Guard;
   readonly #name: string;
   readonly #rule: Check['rule'];
+  readonly #catchesUp: boolean;
   readonly #call: Call<never>;
   /** The last request that the method got. */
   #request: never | undefined;
@@ -131,8 +178,10 @@ class GuardedCall implements Call<never> {
   #left: () => void = nothing;
   #stopChecks: () => void = nothing;
 
-  constructor(guard: Guard, { name, rule }: Check, call: Call<never>) {
-    this.pass = new Pass(guard.gate, guard.protocol, call);
+  constructor(guard: Guard, { name, rule, catchesUp }: Check, call: Call<never>) {
+    // The calls in a batch share its login.
+    this.pass = 'pass' in call ? (call.pass as Pass) : new Pass(guard.gate, guard.protocol, call);
+    this.#catchesUp = catchesUp && !this.pass.isRoot;
     this.#name = name;
     this.#guard = guard;
     this.#rule = rule;
@@ -212,7 +261,7 @@ class GuardedCall implements Call<never> {
 
   readonly #need = (caller: Caller): Need => {
     const rule = this.#rule;
-    if (typeof rule === 'string') return [];
+    if (typeof rule === 'string') return rule === 'root' ? rule : [];
     return rule(this.#request as never, caller, this.#auth as AuthState);
   };
 
@@ -222,17 +271,29 @@ class GuardedCall implements Call<never> {
     const rule = this.#rule;
     const decide = (error: ErrorInfo | null): void => {
       if (this.isOver) return;
-      this.#begin(rule === 'itself' ? null : (error ?? this.pass.denial(this.#need)), serve);
+      this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
     };
     this.#request = request;
     this.#isAdmitted = false;
     this.#orFail(() => {
-      const { pass } = this;
-      const mayBegin =
-        rule === 'user' ? pass.denial(this.#need) === null : pass.mayBegin(this.#need);
-      if (mayBegin) this.#begin(null, serve);
-      else gate.local.catchUp((error) => this.#orFail(() => decide(error)));
+      if (this.#mayBegin()) return this.#begin(null, serve);
+      // A stale read does not wait for an election, and its client must learn why it fails.
+      const isStale = (request as { readonly stale?: boolean }).stale === true;
+      const isCutOff = isStale && !gate.local.hasCaughtUp && gate.replica.leaderless() !== null;
+      if (isCutOff) decide(permissionsUnknown);
+      else gate.catchUp((error) => this.#orFail(() => decide(error)));
     });
+  }
+
+  /** Whether the request may begin without a look at the newest state of the cluster. */
+  #mayBegin(): boolean {
+    if (this.#rule === 'user' || this.#rule === 'status') return this.#denial() === null;
+    return !this.#catchesUp && this.pass.mayBegin(this.#need);
+  }
+
+  #denial(): ErrorInfo | null {
+    const isPublic = this.#rule === 'status' && this.#call.client.seesStatus === true;
+    return isPublic ? null : this.pass.denial(this.#need);
   }
 
   #begin(denial: ErrorInfo | null, serve: () => void): void {
@@ -262,7 +323,7 @@ class GuardedCall implements Call<never> {
     this.#checked = this.#auth;
     // The rule may be asked for the first time here, and may throw.
     this.#orFail(() => {
-      const denial = this.pass.denial(this.#need);
+      const denial = this.#denial();
       if (denial !== null) this.#end(this.#guard.errorOf(denial));
     });
     return !this.isOver;

@@ -6,12 +6,14 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
+import { descriptors } from '../../grpc/descriptors.js';
 import { errorName, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, Method, ReplyPart } from '../../grpc/methods.js';
-import { ProtobufError } from '../../grpc/protobuf.js';
+import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
 import { type HostRules, validateHost } from '../base/foreign-page.js';
 import type { Api } from './api.js';
-import { fromJson, type Json, type JsonStyle, jsonValues, toJson } from './json-messages.js';
+import { bytesOf, type JsonStyle, jsonOf, jsonValues } from './json-messages.js';
 
 /** A body up to this size is read even if others have used up the memory, bytes. */
 const smallBodyBytes = 16 * 1024;
@@ -74,7 +76,8 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
     send(response, page.status, page.body);
     return;
   }
-  const method = deps.methodAt(`/${api?.jsonPaths[path]}`);
+  const name = api?.jsonPaths[path] ?? '';
+  const method = deps.methodAt(`/${name}`);
   if (api === undefined || method === undefined) {
     sendError(response, { code: statusCode.notFound, message: 'Not Found' });
     return;
@@ -94,9 +97,12 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   request.socket.setTimeout(0);
   const bytesAs = query.has('text') ? 'utf8' : 'base64';
   const style = { bytesAs, isStrict: api.isStrict } as const;
-  const call = new JsonCall(exchange, method, style);
+  const { input, output } = descriptorOf(name);
+  const call = new JsonCall(exchange, method, output, style);
   try {
-    const requests = jsonValues(body || '{}').map((json) => fromJson(method.request, json, style));
+    const requests = jsonValues(body || '{}').map((json) =>
+      decodeRequest(method.request, bytesOf(input, json, style)),
+    );
     serve(method, requests as never[], call);
   } catch (error) {
     if (error instanceof GrpcFailure) call.fail(error.error);
@@ -104,6 +110,13 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
       call.fail({ code: statusCode.invalidArgument, message: error.message });
     } else throw error;
   }
+}
+
+/** @param name such as `etcdserverpb.KV/Put` */
+function descriptorOf(name: string): DescMethod {
+  const [service = '', method] = name.split('/');
+  const methods = descriptors().getService(service)?.methods;
+  return methods?.find((each) => each.name === method) as DescMethod;
 }
 
 function serve(method: Method, requests: readonly never[], call: JsonCall): void {
@@ -157,7 +170,7 @@ function sendError(response: ServerResponse, error: GrpcError): void {
   send(response, httpStatus[error.code] ?? 500, errorJson(error));
 }
 
-function errorJson({ code, message, details }: GrpcError): Json {
+function errorJson({ code, message, details }: GrpcError): object {
   return { code, message, ...details };
 }
 
@@ -167,6 +180,7 @@ class JsonCall implements Call<never> {
   readonly token: string | undefined;
   readonly #response: ServerResponse;
   readonly #method: Method;
+  readonly #output: DescMessage;
   readonly #style: JsonStyle;
   #left: () => void = () => undefined;
   readonly #socket: Socket;
@@ -178,11 +192,17 @@ class JsonCall implements Call<never> {
   /** Counts the end of the call; null: that is done. */
   #counted: ((code: number) => void) | null;
 
-  constructor({ request, response, client }: Exchange, method: Method, style: JsonStyle) {
+  constructor(
+    { request, response, client }: Exchange,
+    method: Method,
+    output: DescMessage,
+    style: JsonStyle,
+  ) {
     this.client = client;
     this.token = request.headers.authorization;
     this.#response = response;
     this.#method = method;
+    this.#output = output;
     this.#style = style;
     const begun = method.meter?.begin(request.rawHeaders) ?? 0;
     this.#counted = (code) => {
@@ -284,7 +304,8 @@ class JsonCall implements Call<never> {
   #text(message: never): string | null {
     if (this.isOver) return null;
     try {
-      return JSON.stringify(toJson(this.#method.response, message, this.#style));
+      const bytes = encode(this.#method.response, message);
+      return JSON.stringify(jsonOf(this.#output, bytes, this.#style));
     } catch (error) {
       // The changes of one revision can be longer than the longest string.
       if (!(error instanceof RangeError)) throw error;

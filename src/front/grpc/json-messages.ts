@@ -1,13 +1,20 @@
 /**
- * Messages as JSON: names as in the `.proto` files, 64-bit numbers as strings, bytes
- * in base64, and no fields with their default. Source: protobuf.dev, "ProtoJSON format".
+ * Converts between JSON and encoded messages. Names are those of the `.proto` files. Source:
+ * protobuf.dev, "ProtoJSON format". We add bytes as text, and errors that say what to do.
  */
 
-import { leaseIdOf } from '../../base/lease-id.js';
-import { type Field, type MessageType, ProtobufError } from '../../grpc/protobuf.js';
-
-/** A JSON object. */
-export type Json = Readonly<Record<string, unknown>>;
+import {
+  type DescField,
+  type DescMessage,
+  fromBinary,
+  fromJson,
+  type JsonObject,
+  type JsonValue,
+  ScalarType,
+  toBinary,
+  toJson,
+} from '@bufbuild/protobuf';
+import { ProtobufError } from '../../grpc/protobuf.js';
 
 /** The choices of a call. */
 export interface JsonStyle {
@@ -16,42 +23,68 @@ export interface JsonStyle {
   readonly isStrict: boolean;
 }
 
-/** Converts a message to JSON. */
-export function toJson(type: MessageType, value: Json, style: JsonStyle): Json {
-  const json: Record<string, unknown> = {};
-  for (const name of type.names) {
-    const field = type.fields[name] as Field<unknown>;
-    const of = value[name];
-    if (of === undefined) continue;
-    if (field.isRepeated) {
-      const list = of as readonly unknown[];
-      if (list.length > 0) json[name] = list.map((item) => valueToJson(field, item, style));
-    } else {
-      const isDefault = of === field.initial || (of as { readonly length?: number }).length === 0;
-      if (!isDefault) json[name] = valueToJson(field, of, style);
-    }
-  }
-  return json;
+/** Converts an encoded message to JSON. */
+export function jsonOf(type: DescMessage, bytes: Uint8Array, style: JsonStyle): JsonValue {
+  const json = toJson(type, fromBinary(type, bytes), { useProtoFieldName: true });
+  if (style.bytesAs === 'base64') return json;
+  return mapScalars(type, json, style, ({ scalar }, value) =>
+    scalar === ScalarType.BYTES ? Buffer.from(value as string, 'base64').toString() : value,
+  );
 }
 
-function valueToJson(
-  { kind, type, valueNames, has32Bits }: Field<unknown>,
-  value: unknown,
-  style: JsonStyle,
-): unknown {
-  switch (kind) {
-    case 'number':
-    case 'id':
-      return has32Bits ? value : String(value);
-    case 'bytes':
-      return Buffer.from(value as Uint8Array).toString(style.bytesAs);
-    case 'enum':
-      return valueNames?.[value as number] ?? value;
-    case 'message':
-      return toJson((type as () => MessageType)(), value as Json, style);
-    default:
-      return value;
+/** Encodes a message that is given as JSON. @throws ProtobufError */
+export function bytesOf(type: DescMessage, json: unknown, style: JsonStyle): Uint8Array {
+  try {
+    const standard = mapScalars(type, json as JsonValue, style, (field, value) => {
+      if (field.scalar === ScalarType.UINT64 && Number(value) < 0)
+        throw new Error(`${field.name} must be from 0 on`);
+      return typeof value === 'string' ? standardText(field, value, style) : value;
+    });
+    return toBinary(type, fromJson(type, standard));
+  } catch (error) {
+    throw new ProtobufError((error as Error).message);
   }
+}
+
+/** Maps all scalars of a message, and drops its unknown fields. @throws Error */
+function mapScalars(
+  type: DescMessage,
+  json: JsonValue,
+  style: JsonStyle,
+  map: (field: DescField, value: JsonValue) => JsonValue,
+): JsonValue {
+  if (typeof json !== 'object' || json === null || Array.isArray(json)) {
+    throw new Error('a message is a JSON object');
+  }
+  const mapped: JsonObject = {};
+  for (const [name, value] of Object.entries(json)) {
+    const field = type.fields.find((each) => each.name === name || each.jsonName === name);
+    if (field === undefined && style.isStrict) {
+      const known = type.fields.map((each) => each.name).join(', ');
+      throw new Error(`unknown field "${name}": use ${known || 'none'}`);
+    }
+    if (field === undefined || value === null) continue;
+    const one = (item: JsonValue): JsonValue =>
+      field.message ? mapScalars(field.message, item, style, map) : map(field, item);
+    if (field.fieldKind !== 'list') mapped[name] = one(value);
+    else if (Array.isArray(value)) mapped[name] = value.map(one);
+    else throw new Error(`${name} is a list`);
+  }
+  return mapped;
+}
+
+/** A string as ProtoJSON has it. @throws Error */
+function standardText({ name, scalar }: DescField, text: string, style: JsonStyle): string {
+  if (scalar === ScalarType.BYTES) {
+    if (style.bytesAs === 'utf8') return Buffer.from(text).toString('base64');
+    // Padding is optional. One character alone encodes no byte.
+    if (/^[\w+/-]*={0,2}$/.test(text) && text.replace(/=+$/, '').length % 4 !== 1) return text;
+    throw new Error(`${name} is not base64: encode it, or add ?text to the path`);
+  }
+  const is64Bits = scalar === ScalarType.INT64 || scalar === ScalarType.UINT64;
+  // As in etcd, no leading zero: it may be an id that was copied from a command, in hexadecimal.
+  if (!is64Bits || /^-?(?:0|[1-9]\d{0,19})$/.test(text)) return text;
+  throw new Error(`invalid value for ${name}: write a decimal number of 64 bits`);
 }
 
 /** Most values in one text. */
@@ -91,82 +124,4 @@ function endOfString(text: string, from: number): number {
     if (found[0] === '"') return marks.lastIndex;
   }
   return text.length;
-}
-
-/** Reads a message from JSON. @throws ProtobufError */
-export function fromJson(type: MessageType, json: unknown, style: JsonStyle): Json {
-  if (typeof json !== 'object' || json === null || Array.isArray(json)) {
-    throw new ProtobufError('a message is a JSON object');
-  }
-  const given = new Map(Object.entries(json));
-  const value: Record<string, unknown> = {};
-  for (const name of type.names) {
-    const field = type.fields[name] as Field<unknown>;
-    const camelCase = name.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
-    const of = given.get(name) ?? given.get(camelCase);
-    given.delete(name);
-    given.delete(camelCase);
-    if (of === undefined || of === null) value[name] = field.initial;
-    else if (!field.isRepeated) value[name] = valueFromJson(field, name, of, style);
-    else if (Array.isArray(of))
-      value[name] = of.map((item) => valueFromJson(field, name, item, style));
-    else throw new ProtobufError(`${name} is a list`);
-  }
-  const [unknown] = given.keys();
-  if (style.isStrict && unknown !== undefined) {
-    throw new ProtobufError(`unknown field "${unknown}": use ${type.names.join(', ') || 'none'}`);
-  }
-  return value;
-}
-
-function valueFromJson(
-  field: Field<unknown>,
-  name: string,
-  json: unknown,
-  style: JsonStyle,
-): unknown {
-  const { kind, type, valueNames = [] } = field;
-  switch (kind) {
-    case 'number':
-    case 'id':
-    case 'enum': {
-      const known = valueNames.indexOf(json as string);
-      if (known >= 0) return known;
-      if (typeof json === 'object') break;
-      return wholeFromJson(String(json), name, kind === 'id');
-    }
-    case 'bool':
-      if (typeof json === 'boolean') return json;
-      break;
-    case 'string':
-      if (typeof json === 'string' && json.isWellFormed()) return json;
-      break;
-    case 'bytes':
-      if (typeof json !== 'string') break;
-      if (style.bytesAs === 'utf8' || isBase64(json)) {
-        return new Uint8Array(Buffer.from(json, style.bytesAs));
-      }
-      throw new ProtobufError(`${name} is not base64: encode it, or add ?text to the path`);
-    default:
-      return fromJson((type as () => MessageType)(), json, style);
-  }
-  throw new ProtobufError(`invalid value for ${name}`);
-}
-
-/** A decimal number of 64 bits. A leading zero is rejected, as by etcd: the text may be an id that
- * was copied from a command, and is hexadecimal. */
-function wholeFromJson(text: string, name: string, isId: boolean): unknown {
-  if (/^-?(?:0|[1-9]\d{0,19})$/.test(text)) {
-    const number = Number(text);
-    if (!isId || Number.isSafeInteger(number)) return number;
-    // The ids of members have no sign. As in gRPC, they have the same 64 bits as signed ones.
-    const whole = BigInt(text);
-    if (whole >= -(2n ** 63n) && whole < 2n ** 64n) return leaseIdOf(BigInt.asIntN(64, whole));
-  }
-  throw new ProtobufError(`invalid value for ${name}: write a decimal number of 64 bits`);
-}
-
-/** Padding is optional. One character alone encodes no byte. */
-function isBase64(text: string): boolean {
-  return /^[\w+/-]*={0,2}$/.test(text) && text.replace(/=+$/, '').length % 4 !== 1;
 }

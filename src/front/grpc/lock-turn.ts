@@ -1,9 +1,11 @@
 /**
  * Waits at the server until a client has its turn in the queue of a lock. The queue is a range of
- * keys with leases, and the key that was created first holds the lock.
+ * keys with leases, and the key that was created first holds the lock. With n holders, the first n
+ * keys do.
  *
- * Invariants: a client gets its turn only if no older key was in the queue, and its own key still
- * existed after that. A client that stops waiting gives up a key that its call has created,
+ * Invariants: a client gets its turn only if fewer than n older keys were in the queue, and its own
+ * key still existed after that.
+ * A client that stops waiting gives up a key that its call has created,
  * unless a repeat of the call has written the key since. That repeat may hold the lock.
  */
 
@@ -30,11 +32,14 @@ export class LockTurn {
   readonly #backend: Backend;
   readonly #queue: KeyRange;
   readonly #place: Place;
+  readonly #holders: number;
   /** Null: the wait has ended. */
   #done: ((error: ErrorInfo | null) => void) | null = null;
   #watches: ClientWatches | null = null;
 
-  constructor(backend: Backend, queue: KeyRange, place: Place) {
+  /** @param holders if more than one, the keys must be sorted by their age */
+  constructor(backend: Backend, queue: KeyRange, place: Place, holders = 1) {
+    this.#holders = holders;
     this.#backend = backend;
     this.#queue = queue;
     this.#place = place;
@@ -50,17 +55,20 @@ export class LockTurn {
       ...wholeRange(this.#queue),
       sortBy: 'create',
       descending: true,
-      limit: 1,
+      limit: this.#holders,
       keysOnly: true,
       maxCreateRevision: this.#place.createRevision - 1,
     } as const;
     const look = (): void => {
-      this.#read(before, ([last], revision) => {
+      this.#read(before, (older, revision) => {
         this.#ifInQueue(() => {
-          if (last === undefined) return this.#end()?.(null);
-          // Of the others, only the place right before is watched, so that a deletion does not wake
-          // the whole queue.
-          this.#onDeletion([last.key, this.#place.key], revision + 1, look);
+          const { key } = this.#place;
+          const farthest = older[this.#holders - 1];
+          if (farthest === undefined) return this.#end()?.(null);
+          // Of the others, only the places right before are watched, so that a deletion does not
+          // wake the whole queue.
+          const ahead = { key: farthest.key, end: this.#holders === 1 ? null : key };
+          this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
           blocked();
         });
       });
@@ -110,7 +118,7 @@ export class LockTurn {
   }
 
   /** Calls `then` once, when one of the keys is deleted from a revision on, or may have been. */
-  #onDeletion(keys: readonly Uint8Array[], revision: number, then: () => void): void {
+  #onDeletion(keys: readonly KeyRange[], revision: number, then: () => void): void {
     const seen = (): void => {
       watches.stop();
       then();
@@ -119,9 +127,9 @@ export class LockTurn {
     const watches = this.#backend.replica.watches(listener);
     this.#watches = watches;
     const credit = Number.MAX_SAFE_INTEGER;
-    const request = { end: null, revision, only: 'delete', previous: false, credit } as const;
-    for (const [id, key] of keys.entries()) {
-      const error = watches.watch(id, { ...request, key });
+    const request = { revision, only: 'delete', previous: false, credit } as const;
+    for (const [id, range] of keys.entries()) {
+      const error = watches.watch(id, { ...request, ...range });
       if (error !== null) return this.fail(error);
     }
   }

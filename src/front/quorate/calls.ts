@@ -1,23 +1,26 @@
 /**
- * What all methods of Quorate's own gRPC service share: the check of numbers, errors, and the end
- * of long calls at a server that is cut off.
+ * What all methods of Quorate's own service share: their types, errors, the two usual kinds of
+ * methods, and the end of long calls at a server that is cut off.
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import {
-  counterMax,
   idempotencyMillisDefault,
+  idempotencyMillisMax,
   idempotencyTextBytesMax,
 } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Length } from '../../base/utf8.js';
+import type { Fence, QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import type { Call, Method, Service } from '../../grpc/methods.js';
-import type { ValueOf } from '../../grpc/protobuf.js';
-import type { once } from '../../machine/commands/built-commands.js';
-import type { Claim } from '../../machine/commands/key-commands.js';
+import type { Call } from '../../grpc/methods.js';
+import type { Decoded, Writable } from '../../grpc/protobuf.js';
+import { needOf, type Order, once } from '../../machine/commands/built-commands.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import type { Claim, WriteOp } from '../../machine/commands/key-commands.js';
+import type { Consistency } from '../../wire/client/client-messages.js';
 import { type Backend, orFailWith } from '../grpc/api.js';
-import type { Fence } from './messages.js';
+import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../grpc/guarded-calls.js';
 
 /** While this many bytes wait for a client that follows or watches, nothing more is read for it. */
 export const queuedBytesMax = 256 * 1024;
@@ -26,6 +29,37 @@ export const queuedBytesMax = 256 * 1024;
  * elections. */
 const leaderlessMillisMax = 3000;
 const lookMillis = 1000;
+
+/** A write: its command, and what the reply of that means. Both may throw GrpcFailure. */
+export interface Write<Request, Response> {
+  readonly order: (request: Request) => Order;
+  readonly response: (reply: Reply, request: Request) => NoInfer<Writable<Response>>;
+}
+
+/** What a batch must know about a method. */
+export interface BatchTraits<Request = never> {
+  /** It is a write, and can be made in a client's session. */
+  readonly write?: Write<Request, unknown>;
+  /** It reads the applied state. The function says whether it reads only a single row. */
+  readonly reads?: (request: Request) => boolean;
+  /** It has one response, but may wait for it as long as its client wants. */
+  readonly waits?: true;
+}
+
+type Definitions = QuorateDefinition['methods'];
+type Request<Name extends keyof Definitions> = Decoded<RequestOf<Definitions[Name]>>;
+
+/** All methods of the service. */
+export type Methods = {
+  readonly [Name in keyof Definitions]: HandlerOf<Definitions[Name], Request<Name>> &
+    BatchTraits<Request<Name>>;
+};
+
+/** For `BatchTraits.reads`. */
+export const oneRow = (): boolean => true;
+
+/** For `BatchTraits.reads`. */
+export const manyRows = (): boolean => false;
 
 /** The gRPC status of each error. Clients and proxies repeat calls after UNAVAILABLE, so a write
  * that may have been applied never gets it. */
@@ -57,52 +91,112 @@ const statuses: Partial<Record<ErrorCode, keyof typeof statusCode>> = {
 };
 
 /** An error as clients of this service get it. */
-export function grpcError({ code, message, expected }: ErrorInfo): GrpcError {
+export function grpcError(cause: ErrorInfo): GrpcError {
+  const { code, message, expected } = cause;
   const details = { error: code, ...(expected !== undefined && { expected: String(expected) }) };
-  return { code: statusCode[statuses[code] ?? 'failedPrecondition'], message, details };
+  return { code: statusCode[statuses[code] ?? 'failedPrecondition'], message, details, cause };
+}
+
+/** The exception that ends a call with an error. */
+export function failure(error: ErrorInfo): GrpcFailure {
+  return new GrpcFailure(grpcError(error));
 }
 
 /** The exception for a wrong request. */
 export function badRequest(message: string): GrpcFailure {
-  return new GrpcFailure(grpcError({ code: 'BAD_REQUEST', message }));
+  return failure({ code: 'BAD_REQUEST', message });
+}
+
+/** The error for a request that cannot be decoded. */
+export function malformed(reason: string): GrpcError {
+  return badRequest(`the request cannot be read: ${reason}`).error;
 }
 
 /** Handles an outcome. If it failed, the call ends with the error. */
 export const orFail = orFailWith(grpcError);
 
-/** Makes the methods with one request check its numbers first. */
-export function withCheckedNumbers(service: Service): Service {
-  const checked = (method: Method): Method => {
-    if (!('handle' in method)) return method;
-    return { ...method, handle: (request, call) => method.handle(checkNumbers(request), call) };
-  };
-  return Object.fromEntries(Object.entries(service).map(([name, one]) => [name, checked(one)]));
-}
-
-/** Returns a request. @throws GrpcFailure if it has a number that the cluster cannot store */
-export function checkNumbers<T>(value: T, name = ''): T {
-  if (typeof value === 'number' && (value < 0 || value >= counterMax)) {
-    throw badRequest(`${name} must be from 0 to ${counterMax - 1}`);
+/** Replies with what `make` returns, or fails with the GrpcFailure that it throws. */
+export function replyWith<R>(call: Call<R>, make: () => Writable<R>): void {
+  try {
+    call.reply(make());
+  } catch (error) {
+    if (!(error instanceof GrpcFailure)) throw error;
+    call.fail(error.error);
   }
-  if (typeof value !== 'object' || value instanceof Uint8Array) return value;
-  for (const field in value) checkNumbers(value[field], Array.isArray(value) ? name : field);
-  return value;
 }
 
-/** The options for `once`. An empty key is none. @throws GrpcFailure */
-export function idempotency(key: string): Parameters<typeof once>[1] {
-  if (!isOneLine(key) || utf8Length(key) > idempotencyTextBytesMax) {
+/** Makes the method of a write. It needs what the machine will check again. */
+export function writing<Request, Response>(
+  write: Write<Request, Response>,
+): Handler<Request, Response> & BatchTraits<Request> {
+  return {
+    write,
+    rule: (request) => needOf(write.order(request)),
+    handle: (request, call) => {
+      const order = write.order(request);
+      const answer = (reply: Reply) => replyWith(call, () => write.response(reply, request));
+      sessionOf(call).execute(order, orFail(call, answer));
+    },
+  };
+}
+
+/** The exception for a stored reply that does not fit the request. */
+export function otherWrite(): GrpcFailure {
+  return badRequest('another kind of write has used this idempotency key or sequence number');
+}
+
+/** Returns a reply with the type of its kind. @throws GrpcFailure if it is of another kind */
+export function expect<K extends Reply['kind']>(
+  reply: Reply,
+  kind: K,
+): Extract<Reply, { readonly kind: K }> {
+  if (reply.kind !== kind) throw otherWrite();
+  return reply as Extract<Reply, { readonly kind: K }>;
+}
+
+/** Checks a field with a few possible words. @throws GrpcFailure */
+export function oneOf<Word extends string>(name: string, given: string, words: readonly Word[]) {
+  if (words.includes(given as Word)) return given as Word;
+  throw badRequest(`${name} must be one of ${words.map((word) => `"${word}"`).join(', ')}`);
+}
+
+/** How fresh a read must be. */
+export function consistencyOf(request: {
+  readonly stale: boolean;
+  readonly maxStalenessMillis: number | null;
+}): Consistency {
+  const { stale, maxStalenessMillis } = request;
+  if (maxStalenessMillis !== null) return { maxStalenessMillis };
+  return stale ? 'stale' : 'linearizable';
+}
+
+/** Applies the idempotency key of a request, if it has one. See `once`. @throws GrpcFailure */
+export function idempotent(
+  write: WriteOp,
+  request: { readonly idempotencyKey: string; readonly idempotencyMillis: number },
+  call: string,
+  target: string | Uint8Array,
+): Order {
+  const { idempotencyKey } = request;
+  if (idempotencyKey === '') return write;
+  if (!isOneLine(idempotencyKey) || utf8Length(idempotencyKey) > idempotencyTextBytesMax) {
     throw badRequest(`idempotency_key is one line of at most ${idempotencyTextBytesMax} bytes`);
   }
-  return { idempotencyKey: key || undefined, idempotencyMillis: idempotencyMillisDefault };
+  const idempotencyMillis = request.idempotencyMillis || idempotencyMillisDefault;
+  if (idempotencyMillis > idempotencyMillisMax) {
+    throw badRequest(`idempotency_millis is at most ${idempotencyMillisMax}`);
+  }
+  return once(write, { idempotencyKey, idempotencyMillis }, call, target);
 }
 
 /** The lock that protects a write; undefined: none. @throws GrpcFailure */
-export function claimOf(fence: ValueOf<typeof Fence> | undefined): Claim | undefined {
-  if (fence === undefined) return undefined;
+export function claimOf(fence: Fence | null, mayBeZnode = false): Claim | undefined {
+  if (fence === null) return undefined;
+  const { key, token, isZnode } = fence;
   // A missing key has create revision 0, so this fence would hold exactly when the lock is lost.
-  if (fence.token === 0) throw badRequest('a fence needs the key and the token of a lock');
-  return { key: fence.key, createRevision: fence.token };
+  if (token === 0) throw badRequest('a fence needs the key and the token of a lock');
+  if (isZnode && !mayBeZnode) throw badRequest('only an append can have a znode as its fence');
+  return { key, createRevision: token, ...(isZnode && { isZnode }) };
 }
 
 /**
@@ -114,6 +208,7 @@ export function whileServing<R>(
   call: Call<R>,
   stop: () => void,
 ): void {
+  if (call.client.isRedirected) return call.onCancelled(stop);
   const look = (): void => {
     if (call.isOver) return;
     if ((replica.leaderless()?.millis ?? 0) < leaderlessMillisMax) {
@@ -128,4 +223,13 @@ export function whileServing<R>(
     timer.cancel();
     stop();
   });
+}
+
+/** Makes a function that returns one object for all calls of a connection. */
+export function perConnection<T>(make: () => T): (call: Pick<Call<never>, 'client'>) => T {
+  const all = new WeakMap<object, T>();
+  return ({ client }) => {
+    if (!all.has(client)) all.set(client, make());
+    return all.get(client) as T;
+  };
 }

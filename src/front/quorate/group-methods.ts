@@ -4,53 +4,80 @@
  */
 
 import type { Timer } from '../../base/clock.js';
-import { type Call, type Service, unary } from '../../grpc/methods.js';
-import type { ValueOf, Writable } from '../../grpc/protobuf.js';
-import type { Order } from '../../machine/commands/built-commands.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Call } from '../../grpc/methods.js';
+import { type Order, toConsume } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Consume, GroupState } from '../../machine/commands/group-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../grpc/api.js';
 import { checkWhileWaiting, sessionOf } from '../grpc/guarded-calls.js';
-import { grpcError, orFail, whileServing } from './calls.js';
-import * as messages from './messages.js';
-import { recordOf } from './stream-methods.js';
+import {
+  consistencyOf,
+  expect,
+  grpcError,
+  type Methods,
+  manyRows,
+  orFail,
+  whileServing,
+  writing,
+} from './calls.js';
+import { defaultStream } from './operations.js';
+import { toReadStream } from './stream-methods.js';
 
 /** No more records are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
 const answerBytesMax = 1024 * 1024;
 
 /** The methods by their names. */
-export function groupMethods(backend: Backend): Service {
+export function groupMethods(backend: Backend) {
   const { replica } = backend;
-  const write = (order: Order, call: Call<object>): void => {
-    const answer = orFail(call, () => call.reply({}));
-    sessionOf(call).execute(order, answer);
-  };
   return {
-    Receive: unary(messages.ReceiveRequest, messages.ReceiveResponse, (request, call) => {
-      new Reception(backend, request, call).begin();
+    receive: {
+      rule: toConsume,
+      waits: true,
+      handle: (request, call) => new Reception(backend, request, call).begin(),
+    },
+
+    acknowledge: writing({
+      order: (request) => consume(request, { acknowledged: request.seqs }),
+      response: () => ({}),
     }),
 
-    Acknowledge: unary(messages.AcknowledgeRequest, messages.Empty, (request, call) => {
-      write(consume(request, { acknowledged: request.seqs }), call);
+    retry: writing({
+      order: ({ seqs, delayMillis, ...consumer }) =>
+        consume(consumer, { retries: seqs.map((seq) => ({ seq, delayMillis })) }),
+      response: () => ({}),
     }),
 
-    Retry: unary(messages.RetryRequest, messages.Empty, (request, call) => {
-      const retries = request.seqs.map((seq) => ({ seq, delayMillis: request.delay_millis }));
-      write(consume(request, { retries }), call);
+    consume: writing({
+      order: (request) => ({ op: 'consume', ...request }),
+      response: (reply) => expect(reply, 'delivered'),
     }),
 
-    ListGroups: unary(messages.ListGroupsRequest, messages.ListGroupsResponse, (request, call) => {
-      const answer = orFail(call, (groups: readonly GroupState[]) => {
-        call.reply({ groups: groups.map((one) => ({ ...one, first_open_seq: one.firstOpenSeq })) });
-      });
-      replica.groups(request.stream, 'linearizable', answer);
-    }),
+    awaitGroup: {
+      rule: toConsume,
+      waits: true,
+      handle: (request, call) => {
+        const cancel = replica.onDeliverable(request, () => call.reply({}));
+        if (!call.isOver) whileServing(backend, call, cancel);
+        checkWhileWaiting(call);
+      },
+    },
 
-    DeleteGroup: unary(messages.DeleteGroupRequest, messages.Empty, (request, call) => {
-      write({ op: 'deleteGroup', ...request }, call);
+    listGroups: {
+      rule: toReadStream,
+      reads: manyRows,
+      handle: (request, call) => {
+        const answer = orFail(call, (groups: readonly GroupState[]) => call.reply({ groups }));
+        replica.groups(request.stream || defaultStream, consistencyOf(request), answer);
+      },
+    },
+
+    deleteGroup: writing({
+      order: (request) => ({ op: 'deleteGroup', ...request }),
+      response: () => ({}),
     }),
-  };
+  } satisfies Partial<Methods>;
 }
 
 function consume(
@@ -64,28 +91,24 @@ function consume(
 /** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back. */
 class Reception {
   readonly #backend: Backend;
-  readonly #request: ValueOf<typeof messages.ReceiveRequest>;
-  readonly #call: Call<Writable<typeof messages.ReceiveResponse.fields>>;
+  readonly #request: v1.ReceiveRequest;
+  readonly #call: Call<v1.ReceiveResponse>;
   readonly #deadline: number;
   readonly #records: StreamRecord[] = [];
   #bytes = 0;
   #timer: Timer | null = null;
   #cancelWait: () => void = () => undefined;
 
-  constructor(
-    backend: Backend,
-    request: ValueOf<typeof messages.ReceiveRequest>,
-    call: Call<Writable<typeof messages.ReceiveResponse.fields>>,
-  ) {
+  constructor(backend: Backend, request: v1.ReceiveRequest, call: Call<v1.ReceiveResponse>) {
     this.#backend = backend;
     this.#request = request;
     this.#call = call;
-    this.#deadline = backend.clock.monotonicMillis() + request.wait_millis;
+    this.#deadline = backend.clock.monotonicMillis() + request.waitMillis;
   }
 
   begin(): void {
-    if (this.#request.wait_millis > 0) whileServing(this.#backend, this.#call, this.#stopWaiting);
-    this.#ask(this.#request.from_seq);
+    if (this.#request.waitMillis > 0) whileServing(this.#backend, this.#call, this.#stopWaiting);
+    this.#ask(this.#request.fromSeq);
   }
 
   /** @param createAt null after a wait: a group that was deleted meanwhile must not come back */
@@ -155,6 +178,6 @@ class Reception {
     if (returned.length > 0) {
       this.#backend.session.execute(consume(this.#request, { returned }), () => undefined);
     }
-    this.#call.reply({ records: this.#records.map(recordOf), deliveries });
+    this.#call.reply({ records: this.#records, deliveries });
   }
 }

@@ -1,166 +1,190 @@
 /**
- * The methods about keys.
+ * The methods that read and write keys.
  */
 
 import { assert } from '../../base/assert.js';
 import { QuorateError } from '../../base/errors.js';
-import { keysAnsweredMax } from '../../base/limits.js';
-import { GrpcFailure } from '../../grpc/grpc-status.js';
-import { type Call, type Service, serverStreaming, unary } from '../../grpc/methods.js';
-import type { ValueOf, Writable } from '../../grpc/protobuf.js';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../grpc/protobuf.js';
+import { toRead } from '../../machine/commands/auth-commands.js';
 import {
   conditional,
   fenced,
+  fenceLost,
   keyAfter,
-  once,
-  prefixEnd,
+  needOf,
   resultOf,
-  wholeRange,
 } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type {
-  DeleteRangeResult,
-  KeyRange,
-  KeyValue,
-  PutResult,
+import {
+  type AddResult,
+  type DeleteRangeResult,
+  isReadOnly,
+  type PutResult,
+  type RangeOp,
+  sequentialKey,
+  type TxnResult,
 } from '../../machine/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
-import type { WriteAnswer } from '../base/gathered-puts.js';
 import type { Backend } from '../grpc/api.js';
-import { sessionOf } from '../grpc/guarded-calls.js';
 import {
   badRequest,
   claimOf,
-  grpcError,
-  idempotency,
+  consistencyOf,
+  expect,
+  failure,
+  idempotent,
+  type Methods,
+  manyRows,
   orFail,
-  queuedBytesMax,
-  whileServing,
+  otherWrite,
+  replyWith,
+  writing,
 } from './calls.js';
-import * as messages from './messages.js';
+import { keyValueOf, type Operations, rangeOf, txnResponse } from './operations.js';
 
-type WatchResponse = Writable<typeof messages.WatchResponse.fields>;
+/** The default size of a response with several keys. gRPC's clients accept 4 MiB by default. */
+const pageBytesDefault = 1024 * 1024;
 
-/** The limits of an answer with more than one key. gRPC's clients accept 4 MiB by default. */
-const pageLimits = { keysMax: keysAnsweredMax, bytesMax: 1024 * 1024, changes: 0 };
-
-/** The methods by their names. @param valueBytesMax the largest value */
-export function keyMethods(backend: Backend, valueBytesMax: number): Service {
-  const { replica } = backend;
+/** The methods by their names. */
+export function keyMethods(backend: Backend, operations: Operations) {
   return {
-    Get: unary(messages.GetRequest, messages.GetResponse, (request, call) => {
-      const { limit, revision, stale } = request;
-      const range = wholeRange(rangeAfter(rangeOf(request), request.after));
-      const page = request.after.length > 0 && revision > 0 ? 'next' : 'first';
-      const op = { ...range, limit, revision, page, local: pageLimits } as const;
-      const answer = orFail(call, ({ revision: newest, result }: KeysRead) => {
-        assert(result.kind === 'range', 'a range has a result of its kind');
-        const { keys, more } = result;
-        call.reply({ keys: keys.map(keyValueOf), more, revision: revision || newest });
-      });
-      replica.readKeys(op, stale ? 'stale' : 'linearizable', answer);
+    get: {
+      rule: (request) => [toRead(rangeOf(request))],
+      reads: ({ prefix, end }) => !prefix && end === null,
+      handle: (request, call) => {
+        const answer = orFail(call, ({ revision: currentRevision, result }: KeysRead) => {
+          assert(result.kind === 'range', 'a range has a result of its kind');
+          const { keys, more, count } = result;
+          const revision = request.revision || currentRevision;
+          call.reply({ keys: keys.map(keyValueOf), more, count, revision, currentRevision });
+        });
+        const op = pageOf(operations.get(request), request);
+        backend.replica.readKeys(op, consistencyOf(request), answer);
+      },
+    },
+
+    put: writing({
+      order: (request) => {
+        const op = conditional(operations.put(request), request.expectModRevision);
+        const call = request.sequential ? 'putSequential' : 'put';
+        return idempotent(fenced(op, claimOf(request.fence)), request, call, request.key);
+      },
+      response: (reply, request) => {
+        const { createRevision, version, prevKv } = written<PutResult>(reply, 'put');
+        const { revision, index, term } = reply as Reply & { readonly revision: number };
+        const key = request.sequential ? sequentialKey(request.key, revision) : undefined;
+        const previous = prevKv && keyValueOf(prevKv);
+        return { revision, createRevision, version, prevKv: previous, index, term, key };
+      },
     }),
 
-    Put: unary(messages.PutRequest, messages.PutResponse, (request, call) => {
-      const { key, value, lease, ttl_millis: ttlMillis } = request;
-      if (value.length > valueBytesMax) {
-        const message = `a value has at most ${valueBytesMax} bytes`;
-        throw new GrpcFailure(grpcError({ code: 'TOO_LARGE', message }));
-      }
-      const ttl = ttlMillis > 0 && { ttlMillis };
-      const op = { op: 'put', key, value, lease, prevKv: false, ...ttl } as const;
-      const write = fenced(conditional(op, request.expect_mod_revision), claimOf(request.fence));
-      const answer = written<PutResult>(call, 'put', (revision) => call.reply({ revision }));
-      sessionOf(call).execute(
-        once(write, idempotency(request.idempotency_key), 'put', key),
-        answer,
-      );
+    add: writing({
+      order: (request) => {
+        const op = fenced(operations.add(request), claimOf(request.fence));
+        return idempotent(op, request, 'add', request.key);
+      },
+      response: (reply) => written<AddResult>(reply, 'added'),
     }),
 
-    Delete: unary(messages.DeleteRequest, messages.DeleteResponse, (request, call) => {
-      const { key, prefix, expect_mod_revision: expected } = request;
-      if (key.length === 0) throw badRequest('give the key or prefix to delete');
-      if (prefix && expected !== undefined) throw badRequest('expect_mod_revision is for one key');
-      const op = { op: 'deleteRange', ...rangeOf(request), prevKv: false } as const;
-      const answer = written<DeleteRangeResult>(call, 'deleted', (revision, { count }) => {
-        call.reply({ revision, count });
-      });
-      sessionOf(call).execute(fenced(conditional(op, expected), claimOf(request.fence)), answer);
+    delete: writing({
+      order: (request) => {
+        const op = operations.delete(request);
+        if (op.end !== null && request.expectModRevision !== null) {
+          throw badRequest('an expected mod revision is for one key: use a transaction for more');
+        }
+        return fenced(conditional(op, request.expectModRevision), claimOf(request.fence));
+      },
+      response: (reply) => {
+        const { count, prevKvs } = written<DeleteRangeResult>(reply, 'deleted');
+        return { ...reply, count, prevKvs: prevKvs.map(keyValueOf) };
+      },
     }),
 
-    Watch: serverStreaming(messages.WatchRequest, messages.WatchResponse, (request, call) => {
-      const range = rangeOf(request);
-      if (request.from_revision > 0) return watch(backend, range, request.from_revision, call);
-      // A server that is behind must not report changes from before the call.
-      const now = { ...wholeRange(range), countOnly: true };
-      const begin = orFail(call, ({ revision }: KeysRead) => {
-        if (!call.isOver) watch(backend, range, revision + 1, call);
-      });
-      replica.readKeys(now, 'linearizable', begin);
+    txn: txnMethod(backend, operations),
+
+    compact: writing({
+      order: ({ revision }) => ({ op: 'compactKeys', revision }),
+      response: (reply) => expect(reply, 'compacted'),
     }),
+
+    skipRevisions: writing({
+      order: ({ revision }) => ({ op: 'skipRevisions', revision }),
+      response: (reply) => expect(reply, 'compacted'),
+    }),
+  } satisfies Partial<Methods>;
+}
+
+/** A transaction that changes nothing needs no log entry. */
+function txnMethod({ replica }: Backend, operations: Operations): Methods['txn'] {
+  const opOf = (request: Decoded<v1.TxnRequest>) =>
+    fenced(operations.txn(request), claimOf(request.fence));
+  const asWrite: Methods['txn'] = writing({
+    order: (request) => idempotent(opOf(request), request, 'txn', ''),
+    response: (reply, request) => {
+      const result = expect(reply, 'txn');
+      return { ...withoutFence(result, request), revision: result.revision, index: result.index };
+    },
+  });
+  return {
+    ...asWrite,
+    rule: (request) => needOf(opOf(request)),
+    reads: manyRows,
+    handle: (request, call) => {
+      const op = opOf(request);
+      if (!isReadOnly(op)) return asWrite.handle(request, call);
+      const answer = orFail(call, ({ result, revision }: KeysRead) => {
+        assert(result.kind === 'txn', 'a transaction has a result of its kind');
+        replyWith(call, () => ({ ...withoutFence(result, request), revision }));
+      });
+      replica.readKeys(op, consistencyOf(request), answer);
+    },
   };
 }
 
-/** The keys of a request. @throws GrpcFailure */
-export function rangeOf({
-  key,
-  prefix,
-}: Pick<ValueOf<typeof messages.GetRequest>, 'key' | 'prefix'>): KeyRange {
-  if (key.length === 0 && !prefix) throw badRequest('give a key, or set prefix for all keys');
-  return { key, end: prefix ? prefixEnd(key) : null };
+/** A fence is a transaction around that of the client. @throws GrpcFailure if it did not hold */
+function withoutFence(result: TxnResult, { fence }: v1.TxnRequest): Writable<v1.TxnResponse> {
+  if (fence === null) return txnResponse(result);
+  if (!result.succeeded) throw failure(fenceLost().info);
+  const [inner] = result.results;
+  if (inner?.kind !== 'txn') throw otherWrite();
+  return txnResponse(inner);
 }
 
-/** The keys of a range that come after a key. @throws GrpcFailure */
-function rangeAfter(range: KeyRange, after: Uint8Array): KeyRange {
-  if (after.length === 0) return range;
-  const isWithin = compareBytes(after.subarray(0, range.key.length), range.key) === 0;
-  if (range.end === null || !isWithin) throw badRequest('after must begin with the prefix');
-  const key = keyAfter(after);
-  return key === null ? { key: after, end: after } : { key, end: range.end };
-}
-
-function keyValueOf(stored: KeyValue): Writable<typeof messages.KeyValue.fields> {
-  const { key, value, createRevision, modRevision, version, lease } = stored;
-  return { key, value, create_revision: createRevision, mod_revision: modRevision, version, lease };
-}
-
-/** Handles the reply of a write. If a condition or a fence did not hold, the call fails. */
-function written<Result extends PutResult | DeleteRangeResult>(
-  call: Call<object>,
+/** The result of a write. @throws GrpcFailure if a condition or a fence did not hold */
+function written<Result extends PutResult | AddResult | DeleteRangeResult>(
+  reply: Reply,
   kind: Result['kind'],
-  done: (revision: number, result: Result) => void,
-): WriteAnswer {
-  return orFail(call, (reply: Reply) => {
-    const result = resultOf<Result>(reply, kind);
-    if (result instanceof QuorateError) {
-      call.fail(grpcError({ code: result.code, message: result.message, ...result.hints }));
-    } else if (result !== null && 'revision' in reply) done(reply.revision, result);
-    else call.fail(badRequest('another kind of write has used this idempotency key').error);
-  });
+): Result {
+  const result = resultOf<Result>(reply, kind);
+  if (result === null) throw otherWrite();
+  if (result instanceof QuorateError) throw failure(result.info);
+  return result;
 }
 
-/** Sends the changes from a revision on. */
-function watch(
-  backend: Backend,
-  range: KeyRange,
-  revision: number,
-  call: Call<WatchResponse>,
-): void {
-  const watches = backend.replica.watches({
-    mayReport: () => call.queuedBytes < queuedBytesMax,
-    reported: (_id, { revision, rows, more }) => {
-      const changes = rows.map(({ kind, pair }) => {
-        return { key: keyValueOf(pair), deleted: kind === 'delete' };
-      });
-      call.send({ revision, changes, more });
-    },
-    ended: (_id, error) => call.fail(grpcError(error)),
-  });
-  const credit = Number.MAX_SAFE_INTEGER;
-  const error = watches.watch(0, { ...range, revision, only: null, previous: false, credit });
-  if (error !== null) return call.fail(grpcError(error));
-  call.onDrained(() => watches.drained());
-  whileServing(backend, call, () => watches.stop());
-  call.send({ revision: revision - 1 });
+/** The part of a range that a request asks for. @throws GrpcFailure */
+function pageOf(op: RangeOp, { after, bytesMax, singlePage }: v1.GetRequest): RangeOp {
+  if (op.end === null && after.length === 0) return op;
+  const isNext = after.length > 0 && op.revision > 0;
+  const local = { keysMax: keysAnsweredMax, bytesMax: bytesMax || pageBytesDefault, changes: 0 };
+  return {
+    ...(after.length === 0 ? op : rangeAfter(op, after)),
+    ...((isNext || !singlePage) && { page: isNext ? 'next' : 'first' }),
+    ...(local.bytesMax < keyAnswerBytesMax && { local }),
+  };
+}
+
+/** The keys of a range that come after a key in its order. @throws GrpcFailure */
+function rangeAfter(op: RangeOp, after: Uint8Array): RangeOp {
+  const { end } = op;
+  const isBelowEnd = end !== null && (end.length === 0 || compareBytes(after, end) < 0);
+  if (!isBelowEnd || compareBytes(after, op.key) < 0) {
+    throw badRequest('after must begin with the prefix, or lie between key and end');
+  }
+  if (op.sortBy !== 'key') throw badRequest('only keys that are sorted by key have further pages');
+  if (op.descending) return { ...op, end: after };
+  const key = keyAfter(after);
+  return key === null ? { ...op, key: after, end: after } : { ...op, key };
 }

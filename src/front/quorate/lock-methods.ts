@@ -1,139 +1,205 @@
 /**
- * The methods about leases and locks. The locks are those of the client library, with the same keys
- * (client/calls/lock-queue.ts).
+ * The methods about locks, semaphores and elections. Each name has a queue of sequential keys, one
+ * for each lease that has asked. With n holders, the first n keys hold the name. The number of a
+ * key is its holder's fencing token. The keys of a semaphore have `of-n/` before their number.
+ *
+ * Invariant: a key is only created while the name has no keys for another n, so all clients in a
+ * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0032-locks.md.
  */
 
+import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { leaseNotFound } from '../../base/lease-id.js';
-import { leaseTtlMillisDefault, lockNameBytesMax } from '../../base/limits.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
+import { lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/utf8.js';
-import { type Call, type Service, unary } from '../../grpc/methods.js';
-import type { ValueOf, Writable } from '../../grpc/protobuf.js';
-import { fenced, wholeRange } from '../../machine/commands/built-commands.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Call } from '../../grpc/methods.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
+import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
+import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import { type KeyRange, sequentialKey, type TxnOp } from '../../machine/commands/key-commands.js';
+import {
+  type Compare,
+  type KeyRange,
+  type KeyValue,
+  sequentialKey,
+  type TxnOp,
+} from '../../machine/commands/key-commands.js';
+import type { ClientWatches, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
 import { type Backend, replyOf } from '../grpc/api.js';
 import { checkWhileWaiting, sessionOf } from '../grpc/guarded-calls.js';
 import { LockTurn, type Place } from '../grpc/lock-turn.js';
-import { badRequest, claimOf, grpcError, orFail, whileServing } from './calls.js';
-import * as messages from './messages.js';
+import {
+  badRequest,
+  claimOf,
+  expect,
+  failure,
+  grpcError,
+  type Methods,
+  oneRow,
+  orFail,
+  queuedBytesMax,
+  whileServing,
+  writing,
+} from './calls.js';
+import { keyValueOf } from './operations.js';
 
-type LockRequest = ValueOf<typeof messages.LockRequest>;
-type LockCall = Call<Writable<typeof messages.Fence.fields>>;
+type Kind = 'lock' | 'election';
 
 const locked: ErrorInfo = { code: 'LOCKED', message: 'another client holds the lock' };
 
-const semaphore: ErrorInfo = {
-  code: 'CONFLICT',
-  message: 'others use this lock with more than one holder: use another name',
-};
-
 /** The methods by their names. */
-export function lockMethods(backend: Backend): Service {
-  const { session } = backend;
+export function lockMethods(backend: Backend) {
+  const toSeeLeader = ({ name }: v1.LeaderRequest): Need => [
+    toRead(queueOf('election', name).keys),
+  ];
   return {
-    GrantLease: unary(messages.GrantLeaseRequest, messages.LeaseResponse, (request, call) => {
-      const answer = orFail(call, (reply: Reply) => {
-        const { lease, ttlMillis } = replyOf(reply, 'leaseGranted');
-        call.reply({ lease, ttl_millis: ttlMillis });
-      });
-      const ttlMillis = request.ttl_millis || leaseTtlMillisDefault;
-      sessionOf(call).execute({ op: 'grantLease', lease: 0, ttlMillis }, answer);
+    lock: waitingMethod(backend, 'lock'),
+    campaign: waitingMethod(backend, 'election'),
+
+    unlock: writing({
+      order: (fence) =>
+        fenced({ op: 'deleteRange', key: fence.key, end: null, prevKv: false }, claimOf(fence)),
+      response: () => ({}),
     }),
 
-    KeepAlive: unary(messages.LeaseRequest, messages.LeaseResponse, ({ lease }, call) => {
-      const answer = orFail(call, (reply: Reply) => {
-        const [ttlMillis = 0] = replyOf(reply, 'leasesRenewed').ttls;
-        if (ttlMillis === 0) call.fail(grpcError(leaseNotFound(lease)));
-        else call.reply({ lease, ttl_millis: ttlMillis });
-      });
-      session.executeRepeatable({ op: 'renewLeases', leases: [lease] }, answer);
+    proclaim: writing({
+      order: ({ fence, value }) => {
+        if (fence === null) throw badRequest('give the fence that Campaign has returned');
+        const put = { op: 'put', key: fence.key, value, lease: null, prevKv: false } as const;
+        return fenced(put, claimOf(fence));
+      },
+      response: (reply) => {
+        if (!expect(reply, 'txn').succeeded) throw failure(fenceLost().info);
+        return {};
+      },
     }),
 
-    RevokeLease: unary(messages.LeaseRequest, messages.Empty, ({ lease }, call) => {
-      const answer = orFail(call, () => call.reply({}));
-      sessionOf(call).execute({ op: 'revokeLease', lease }, answer);
-    }),
+    getLeader: {
+      rule: toSeeLeader,
+      reads: oneRow,
+      handle: ({ name }, call) => {
+        const answer = orFail(call, (leader: Leader) => call.reply(leaderResponse(leader)));
+        readLeader(backend.replica, queueOf('election', name).keys, 0, answer);
+      },
+    },
 
-    Lock: unary(messages.LockRequest, messages.Fence, (request, call) => {
-      const { name, lease } = request;
-      const isValid = isOneLine(name) && utf8Length(name) <= lockNameBytesMax;
-      if (!isValid || /^$|\/\/|\/$/.test(name)) {
-        const size = `1 to ${lockNameBytesMax} bytes`;
-        throw badRequest(`the name of a lock is one line of ${size}, without // or a / at its end`);
-      }
+    observe: {
+      rule: toSeeLeader,
+      handle: ({ name, revision }, call) => {
+        const observer = new Observer(backend.replica, queueOf('election', name).keys, call);
+        whileServing(backend, call, () => observer.stop());
+        observer.look(revision);
+      },
+    },
+  } satisfies Partial<Methods>;
+}
+
+/** The keys of a name. */
+interface Queue {
+  readonly holders: number;
+  /** Those for this number of holders, and those for others. */
+  readonly keys: KeyRange;
+  readonly others: readonly KeyRange[];
+}
+
+/** @throws GrpcFailure */
+function queueOf(kind: Kind, name: string, holders = 1): Queue {
+  const isValid = isOneLine(name) && utf8Length(name) <= lockNameBytesMax;
+  if (!isValid || /^$|\/\/|\/$/.test(name)) {
+    const size = `1 to ${lockNameBytesMax} bytes`;
+    throw badRequest(`the name of a lock is one line of ${size}, without // or a / at its end`);
+  }
+  if (holders > (kind === 'lock' ? lockHoldersMax : 1)) {
+    throw badRequest(`a lock has at most ${lockHoldersMax} holders, and an election one`);
+  }
+  const range = (from: string, to: string) => ({ key: utf8Bytes(from), end: utf8Bytes(to) });
+  const all = `${kind}/${name}//`;
+  const own = holders === 1 ? all : `${all}of-${holders}/`;
+  // A colon comes after all digits, and a tilde after all letters.
+  const [keys, later] = [range(own, `${own}:`), range(`${own}:`, `${all}~`)];
+  return { holders, keys, others: own === all ? [later] : [range(all, own), later] };
+}
+
+/** One call of Lock or Campaign. */
+interface Waiter {
+  readonly queue: Queue;
+  readonly lease: LeaseId;
+  readonly request: Decoded<v1.LockRequest>;
+  readonly call: Call<v1.Fence>;
+}
+
+function waitingMethod(backend: Backend, kind: Kind): Methods['lock'] {
+  return {
+    waits: true,
+    rule: ({ name }) => {
+      const { key } = queueOf(kind, name).keys;
+      return [toRead, toWrite].map((access) => access({ key, end: prefixEnd(key) }));
+    },
+    handle: (request, call) => {
+      const queue = queueOf(kind, request.name, request.holders || 1);
+      const lease = leaseIdOf64(request.lease);
       if (lease === 0) throw badRequest('a lock needs a lease: call GrantLease first');
-      enter(backend, request, call);
-    }),
-
-    Unlock: unary(messages.Fence, messages.Empty, (fence, call) => {
-      const remove = { op: 'deleteRange', key: fence.key, end: null, prevKv: false } as const;
-      const answer = orFail(call, () => call.reply({}));
-      sessionOf(call).execute(fenced(remove, claimOf(fence)), answer);
-    }),
+      enter(backend, { queue, lease, request, call });
+    },
   };
 }
 
 /** Takes a place, or takes over the one that the lease has, and waits for its turn. */
-function enter(backend: Backend, request: LockRequest, call: LockCall): void {
+function enter(backend: Backend, waiter: Waiter): void {
+  const { queue, lease, request, call } = waiter;
   const entered = orFail(call, (reply: Reply) => {
-    const place = placeOf(request, reply);
-    if (place === null) return call.fail(grpcError(semaphore));
-    if (place.isNew) return awaitTurn(backend, request, place, call);
+    const place = placeOf(waiter, reply);
+    if (place === null) {
+      const what = `others use this lock with a number of holders other than ${queue.holders}`;
+      const message = `${what}: use the same number, or another name`;
+      return call.fail(grpcError({ code: 'CONFLICT', message }));
+    }
+    if (request.keepPosition) return awaitTurn(backend, waiter, { ...place, isNew: false });
+    if (place.isNew) return awaitTurn(backend, waiter, place);
     // After this write, the earlier call no longer deletes the key when it ends.
-    const { value, lease } = request;
-    const put = { op: 'put', key: place.key, value, lease, prevKv: false } as const;
+    const put = { op: 'put', key: place.key, value: request.value, lease, prevKv: false } as const;
     const written = orFail(call, (again: Reply) => {
-      if (replyOf(again, 'txn').succeeded) awaitTurn(backend, request, place, call);
-      else if (!call.isOver) enter(backend, request, call);
+      if (replyOf(again, 'txn').succeeded) awaitTurn(backend, waiter, place);
+      else if (!call.isOver) enter(backend, waiter);
     });
     sessionOf(call).execute(fenced(put, place), written);
   });
-  sessionOf(call).execute(entering(request), entered);
-}
-
-/** The places of a lock. A colon comes after all digits. */
-function queueOf(name: string): KeyRange {
-  return { key: utf8Bytes(`lock/${name}//`), end: utf8Bytes(`lock/${name}//:`) };
+  sessionOf(call).execute(entering(waiter), entered);
 }
 
 /** Takes a place at the end of the queue. If the lease has one already, reads the queue instead. So
  * a client that repeats its call does not wait for itself. */
-function entering({ name, lease, value }: LockRequest): TxnOp {
-  const queue = queueOf(name);
+function entering({ queue: { keys, others }, lease, request: { value } }: Waiter): TxnOp {
   const take: TxnOp = {
     op: 'txn',
-    compares: [{ ...queue, relation: '!=', target: { of: 'lease', number: lease } }],
-    success: [{ op: 'put', key: queue.key, sequential: true, value, lease, prevKv: false }],
-    failure: [{ ...wholeRange(queue), keysOnly: true }],
+    compares: [{ ...keys, relation: '!=', target: { of: 'lease', number: lease } }],
+    success: [{ op: 'put', key: keys.key, sequential: true, value, lease, prevKv: false }],
+    failure: [{ ...wholeRange(keys), keysOnly: true }],
   };
-  const ofSemaphores = { key: queue.end as Uint8Array, end: utf8Bytes(`lock/${name}//~`) };
-  const none = { ...ofSemaphores, relation: '=', target: { of: 'version', number: 0 } } as const;
-  return { op: 'txn', compares: [none], success: [take], failure: [] };
+  const compares = others.map(
+    (range): Compare => ({ ...range, relation: '=', target: { of: 'version', number: 0 } }),
+  );
+  return { op: 'txn', compares, success: [take], failure: [] };
 }
 
-/** The place that `entering` has taken or found; null: the name is that of a semaphore. */
-function placeOf({ name, lease }: LockRequest, reply: Reply): Place | null {
+/** The place that `entering` has taken or found; null: the name has another number of holders. */
+function placeOf({ queue, lease }: Waiter, reply: Reply): Place | null {
   const { results, revision } = replyOf(reply, 'txn');
   const [take] = results;
   const [result] = take?.kind === 'txn' ? take.results : [];
   if (result?.kind === 'put') {
-    const key = sequentialKey(queueOf(name).key, revision);
-    return { key, createRevision: revision, isNew: true };
+    return { key: sequentialKey(queue.keys.key, revision), createRevision: revision, isNew: true };
   }
   const own = result?.kind === 'range' && result.keys.find((each) => each.lease === lease);
   return own ? { key: own.key, createRevision: own.createRevision, isNew: false } : null;
 }
 
-function awaitTurn(
-  backend: Backend,
-  { name, wait_millis: waitMillis = Number.POSITIVE_INFINITY }: LockRequest,
-  place: Place,
-  call: LockCall,
-): void {
-  const turn = new LockTurn(backend, queueOf(name), place);
+function awaitTurn(backend: Backend, { queue, request, call }: Waiter, place: Place): void {
+  const turn = new LockTurn(backend, queue.keys, place, queue.holders);
   let timer: Timer | null = null;
   const done = (error: ErrorInfo | null): void => {
     timer?.cancel();
@@ -141,9 +207,87 @@ function awaitTurn(
     else call.fail(grpcError(error));
   };
   turn.wait(done, () => {
-    timer ??= backend.clock.after(waitMillis, () => turn.fail(locked));
+    const { waitMillis } = request;
+    if (waitMillis !== null) timer ??= backend.clock.after(waitMillis, () => turn.fail(locked));
   });
   whileServing(backend, call, turn.cancel);
   if (call.isOver) turn.cancel();
   checkWhileWaiting(call);
+}
+
+/** The first key of a queue at a revision; undefined: it is empty. */
+interface Leader {
+  readonly first: KeyValue | undefined;
+  readonly revision: number;
+}
+
+/** @param revision 0: the current one */
+function readLeader(
+  replica: ReplicaApi,
+  keys: KeyRange,
+  revision: number,
+  answer: (outcome: Outcome<Leader>) => void,
+): void {
+  const op = { ...wholeRange(keys), limit: 1, revision };
+  const isKnown = revision > 0 && revision <= replica.revision;
+  replica.readKeys(op, isKnown ? 'stale' : 'linearizable', (outcome: Outcome<KeysRead>) => {
+    if (!outcome.ok) return answer(outcome);
+    const { result, revision: current } = outcome.value;
+    assert(result.kind === 'range', 'a range has a result of its kind');
+    answer({ ok: true, value: { first: result.keys[0], revision: revision || current } });
+  });
+}
+
+function leaderResponse({ first, revision }: Leader): v1.LeaderResponse {
+  return { leader: first === undefined ? null : keyValueOf(first), revision };
+}
+
+/** One call of Observe. It reads the leader at each revision that may have changed it. */
+class Observer {
+  readonly #replica: ReplicaApi;
+  readonly #keys: KeyRange;
+  readonly #call: Call<v1.LeaderResponse>;
+  readonly #watches: ClientWatches;
+  #first: KeyValue | undefined;
+
+  constructor(replica: ReplicaApi, keys: KeyRange, call: Call<v1.LeaderResponse>) {
+    this.#replica = replica;
+    this.#keys = keys;
+    this.#call = call;
+    this.#watches = replica.watches({
+      mayReport: () => call.queuedBytes < queuedBytesMax,
+      reported: (_id, { revision, rows }) => {
+        const first = this.#first;
+        // Changes behind the first key do not matter.
+        const matters = rows.some(({ pair }) => !first || compareBytes(pair.key, first.key) === 0);
+        if (matters) this.look(revision);
+      },
+      ended: () => this.look(0),
+    });
+    call.onDrained(() => this.#watches.drained());
+  }
+
+  stop(): void {
+    this.#watches.stop();
+  }
+
+  /** Sends the leader at a revision, and watches the queue from there on. 0: the current one. */
+  look(revision: number): void {
+    const call = this.#call;
+    this.stop();
+    readLeader(this.#replica, this.#keys, revision, (outcome) => {
+      if (call.isOver) return;
+      if (!outcome.ok) {
+        const isGone = revision > 0 && /^(?:COMPACTED|FUTURE_REVISION)$/.test(outcome.error.code);
+        return isGone ? this.look(0) : call.fail(grpcError(outcome.error));
+      }
+      this.#first = outcome.value.first;
+      call.send(leaderResponse(outcome.value));
+      if (call.isOver) return;
+      const all = { only: null, previous: false, credit: Number.MAX_SAFE_INTEGER };
+      const from = outcome.value.revision + 1;
+      const error = this.#watches.watch(0, { ...this.#keys, ...all, revision: from });
+      if (error !== null) call.fail(grpcError(error));
+    });
+  }
 }

@@ -2,45 +2,43 @@
  * The methods about streams of records.
  */
 
-import { counterMax } from '../../base/limits.js';
+import { batchRecordsMax, streamsListedMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import {
-  type Call,
-  type MessageReceiver,
-  type Service,
-  serverStreaming,
-  streaming,
-  unary,
-} from '../../grpc/methods.js';
-import type { ValueOf, Writable } from '../../grpc/protobuf.js';
-import { type Order, once } from '../../machine/commands/built-commands.js';
-import type { Reply, SameStream } from '../../machine/commands/commands.js';
-import type { AppendOp } from '../../machine/commands/key-commands.js';
-import type { RecordsRead } from '../../replica/api.js';
-import type { StreamRecord } from '../../wire/client/client-messages.js';
-import { Follows } from '../base/follows.js';
+import type { Call, MessageReceiver } from '../../grpc/methods.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import { type Need, named, toRead } from '../../machine/commands/auth-commands.js';
+import { needOf, type Order, prefixed } from '../../machine/commands/built-commands.js';
+import type {
+  Reply,
+  SameStream,
+  StreamChange,
+  StreamState,
+} from '../../machine/commands/commands.js';
+import type { RecordsRead, StreamsListed } from '../../replica/api.js';
+import type { ReadRange } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../grpc/api.js';
 import { sessionOf } from '../grpc/guarded-calls.js';
 import {
   badRequest,
-  checkNumbers,
-  claimOf,
-  grpcError,
-  idempotency,
+  consistencyOf,
+  expect,
+  idempotent,
+  type Methods,
+  manyRows,
+  oneRow,
   orFail,
-  queuedBytesMax,
+  perConnection,
   whileServing,
+  writing,
 } from './calls.js';
-import * as messages from './messages.js';
+import { PrefixFollow, ReadTurns, StreamFollow } from './follows.js';
+import { defaultStream, type Operations } from './operations.js';
 
-type AppendRequest = ValueOf<typeof messages.AppendRequest>;
-type AppendResponse = Writable<typeof messages.AppendResponse.fields>;
+type AppendRequest = Decoded<v1.AppendRequest>;
 
-/** The stream of requests that name none. */
-export const defaultStream = 'log';
-
-/** Records in the answer to a read without a limit. */
+/** Records in the response to a read without a limit. */
 const readLimitDefault = 1000;
 
 /** With long keys, more would exceed the 4 MiB that gRPC's clients accept by default. */
@@ -50,119 +48,136 @@ const readLimitMax = 5000;
 const pipelinedMax = 1024;
 const pipelinedBytesMax = 4 * 1024 * 1024;
 
-/** The methods by their names. @param recordBytesMax the largest record */
-export function streamMethods(backend: Backend, recordBytesMax: number): Service {
+/** The rule for a request that reads one stream. */
+export const toReadStream = ({ stream }: { readonly stream: string }): Need => [
+  toRead(named('streams', stream || defaultStream)),
+];
+
+const toReadAll = ({ prefix }: { readonly prefix: string }): Need => [
+  toRead(prefixed('streams', prefix)),
+];
+
+/** The methods by their names. */
+export function streamMethods(backend: Backend, operations: Operations) {
+  const appendOrder = (request: AppendRequest): Order => {
+    const op = operations.append(request);
+    return idempotent(op, request, 'append', op.stream);
+  };
+  return {
+    ...readMethods(backend),
+
+    append: writing({ order: appendOrder, response: (reply) => expect(reply, 'appended') }),
+
+    appendPipeline: {
+      rule: (request) => needOf(appendOrder(request)),
+      open: (call) => new Pipeline(call, appendOrder),
+    },
+
+    trim: changing(({ beforeSeq }) => ({ kind: 'trim', beforeSeq })),
+    seal: changing(({ view }) => ({ kind: 'seal', view: view || null })),
+    openView: changing(({ view }) => ({ kind: 'openView', after: view })),
+    setRetention: changing(({ retention }) => {
+      const unlimited = { recordsMax: null, bytesMax: null, ageMillisMax: null };
+      return { kind: 'setRetention', ...(retention ?? unlimited) };
+    }),
+
+    deleteStream: writing({
+      order: (request) => ({ op: 'deleteStream', ...changedStream(request) }),
+      response: (reply) => expect(reply, 'streamDeleted'),
+    }),
+  } satisfies Partial<Methods>;
+}
+
+function readMethods(backend: Backend) {
   const { replica } = backend;
-  const { AppendRequest, AppendResponse, ReadResponse } = messages;
-  return {
-    Append: unary(AppendRequest, AppendResponse, (request, call) => {
-      const answer = orFail(call, (reply: Reply) => call.reply(appendResponse(reply)));
-      sessionOf(call).execute(appendOrder(request, recordBytesMax), answer);
-    }),
-
-    AppendPipeline: streaming(AppendRequest, AppendResponse, (call) => {
-      return new Pipeline(call, recordBytesMax);
-    }),
-
-    Read: unary(messages.ReadRequest, ReadResponse, (request, call) => {
-      const { stream, from_seq: seq, backwards, key, stale } = request;
-      const limit = Math.min(request.limit || readLimitDefault, readLimitMax);
-      const range = {
-        from: { seq },
-        backwards,
-        limit,
-        bytesMax: 0,
-        ...(key !== '' && { key }),
-        ...sameStream(request),
-      };
-      const answer = orFail(call, (read: RecordsRead) => call.reply(readResponse(read)));
-      replica.readRecords(stream || defaultStream, range, stale ? 'stale' : 'linearizable', answer);
-    }),
-
-    Follow: serverStreaming(messages.FollowRequest, ReadResponse, (request, call) => {
-      const follows = new Follows(replica, {
-        mayProduce: () => call.queuedBytes < queuedBytesMax,
-        produced: (reply) => {
-          if (reply.type === 'records') call.send(readResponse(reply));
-        },
-        refused: (_id, error) => call.fail(grpcError(error)),
-      });
-      call.onDrained(() => follows.drained());
-      whileServing(backend, call, () => follows.stop());
-      const { from_seq: fromSeq, key } = request;
-      const from = { stream: request.stream || defaultStream, fromSeq, ...(key !== '' && { key }) };
-      follows.begin({ type: 'follow', id: 0, credit: counterMax, ...from, ...sameStream(request) });
-    }),
-
-    Trim: unary(messages.TrimRequest, messages.Empty, (request, call) => {
-      const { stream, before_seq } = request;
-      if (stream === '') throw badRequest('name the stream to trim');
-      const change = { kind: 'trim', beforeSeq: before_seq } as const;
-      const answer = orFail(call, () => call.reply({}));
-      sessionOf(call).execute(
-        { op: 'changeStream', stream, change, ...sameStream(request) },
-        answer,
-      );
-    }),
-
-    DeleteStream: unary(messages.DeleteStreamRequest, messages.Empty, (request, call) => {
-      const { stream } = request;
-      if (stream === '') throw badRequest('name the stream to delete');
-      const answer = orFail(call, () => call.reply({}));
-      sessionOf(call).execute({ op: 'deleteStream', stream, ...sameStream(request) }, answer);
-    }),
+  const turnsOf = perConnection(() => new ReadTurns());
+  const start = <R>(call: Call<R>, follow: StreamFollow | PrefixFollow): void => {
+    whileServing(backend, call, () => follow.stop());
+    follow.start();
   };
-}
-
-function sameStream({ stream_id: existedAt }: { readonly stream_id: number }): SameStream {
-  return existedAt === 0 ? {} : { existedAt };
-}
-
-/** A record as a message. */
-export function recordOf(record: StreamRecord): Writable<typeof messages.Record.fields> {
-  const { seq, data, key = '', timeMillis } = record;
-  return { seq, data, key, time_millis: timeMillis };
-}
-
-function readResponse(read: RecordsRead): Writable<typeof messages.ReadResponse.fields> {
   return {
-    records: read.records.map(recordOf),
-    first_seq: read.firstSeq,
-    next_seq: read.nextSeq,
-    stream_id: read.streamId,
-  };
+    read: {
+      rule: toReadStream,
+      reads: manyRows,
+      handle: (request, call) => {
+        const answer = orFail(call, (read: RecordsRead) => call.reply(read));
+        const stream = request.stream || defaultStream;
+        replica.readRecords(stream, readRange(request), consistencyOf(request), answer);
+      },
+    },
+
+    follow: {
+      rule: toReadStream,
+      handle: (request, call) => {
+        const complete = { ...request, stream: request.stream || defaultStream };
+        start(call, new StreamFollow(complete, { replica, call, turns: turnsOf(call) }));
+      },
+    },
+
+    followPrefix: {
+      rule: toReadAll,
+      handle: (request, call) =>
+        start(call, new PrefixFollow(request, { replica, call, turns: turnsOf(call) })),
+    },
+
+    getStream: {
+      rule: toReadStream,
+      reads: oneRow,
+      handle: (request, call) => {
+        const answer = orFail(call, (state: StreamState) => call.reply(state));
+        replica.tail(request.stream || defaultStream, consistencyOf(request), answer);
+      },
+    },
+
+    listStreams: {
+      rule: toReadAll,
+      reads: manyRows,
+      handle: (request, call) => {
+        const answer = orFail(call, (listed: StreamsListed) => call.reply(listed));
+        const page = { ...request, limit: request.limit || streamsListedMax };
+        replica.streams(page, consistencyOf(request), answer);
+      },
+    },
+  } satisfies Partial<Methods>;
 }
 
 /** @throws GrpcFailure */
-function appendOrder(request: AppendRequest, recordBytesMax: number): Order {
-  const { records, key, delay_millis: delayMillis, expect_seq: expectSeq } = request;
-  if (records.some(({ length }) => length > recordBytesMax)) {
-    const message = `a record has at most ${recordBytesMax} bytes`;
-    throw new GrpcFailure(grpcError({ code: 'TOO_LARGE', message }));
-  }
-  const stream = request.stream || defaultStream;
-  const claim = claimOf(request.fence);
-  const conditions = {
-    expectSeq: expectSeq || null,
-    fence: null,
-    view: null,
+function readRange(request: Decoded<v1.ReadRequest>): ReadRange {
+  const { fromSeq, sinceMillis, key, backwards, bytesMax } = request;
+  if (sinceMillis !== null && fromSeq > 0)
+    throw badRequest('set from_seq or since_millis, not both');
+  const most = bytesMax === 0 ? readLimitMax : batchRecordsMax;
+  return {
+    from: sinceMillis === null ? { seq: fromSeq } : { timeMillis: sinceMillis },
+    backwards,
+    limit: Math.min(request.limit || readLimitDefault, most),
+    bytesMax,
+    ...(key !== '' && { key }),
     ...sameStream(request),
   };
-  const op: AppendOp = {
-    op: 'append',
-    stream,
-    records,
-    ...(key !== '' && { key }),
-    ...(delayMillis > 0 && { delayMillis }),
-    ...((expectSeq > 0 || request.stream_id > 0) && { conditions }),
-    ...(claim !== undefined && { conditions: { ...conditions, claim } }),
-  };
-  return once(op, idempotency(request.idempotency_key), 'append', stream);
 }
 
-function appendResponse(reply: Reply): AppendResponse {
-  const { firstSeq, lastSeq } = replyOf(reply, 'appended');
-  return { first_seq: firstSeq, last_seq: lastSeq };
+function sameStream({ streamId }: { readonly streamId: number }): SameStream {
+  return streamId === 0 ? {} : { existedAt: streamId };
+}
+
+/** An empty variable must not change the default stream. @throws GrpcFailure */
+function changedStream(request: v1.DeleteStreamRequest) {
+  if (request.stream === '') throw badRequest('name the stream to change');
+  return { stream: request.stream, ...sameStream(request) };
+}
+
+function changing<Request extends v1.DeleteStreamRequest>(
+  change: (request: Request) => StreamChange,
+) {
+  return writing<Request, v1.StreamChanged>({
+    order: (request) => ({
+      op: 'changeStream',
+      ...changedStream(request),
+      change: change(request),
+    }),
+    response: (reply) => expect(reply, 'streamChanged'),
+  });
 }
 
 /**
@@ -170,8 +185,8 @@ function appendResponse(reply: Reply): AppendResponse {
  * requests, and an error ends the call only after all earlier answers.
  */
 class Pipeline implements MessageReceiver<AppendRequest> {
-  readonly #call: Call<AppendResponse>;
-  readonly #recordBytesMax: number;
+  readonly #call: Call<v1.AppendResponse>;
+  readonly #orderOf: (request: AppendRequest) => Order;
   /** For each open append, in order: what sends its answer, once there is one. */
   readonly #open = new Queue<{ send: (() => void) | null }>();
   #bytes = 0;
@@ -179,9 +194,9 @@ class Pipeline implements MessageReceiver<AppendRequest> {
   /** An append has failed, so no later one is begun. */
   #hasFailed = false;
 
-  constructor(call: Call<AppendResponse>, recordBytesMax: number) {
+  constructor(call: Call<v1.AppendResponse>, orderOf: (request: AppendRequest) => Order) {
     this.#call = call;
-    this.#recordBytesMax = recordBytesMax;
+    this.#orderOf = orderOf;
   }
 
   message(request: AppendRequest): void {
@@ -197,9 +212,9 @@ class Pipeline implements MessageReceiver<AppendRequest> {
       this.#continue();
     };
     try {
-      const order = appendOrder(checkNumbers(request), this.#recordBytesMax);
+      const order = this.#orderOf(request);
       sessionOf(this.#call).execute(order, (outcome) => {
-        const send = orFail(call, (reply: Reply) => call.send(appendResponse(reply)));
+        const send = orFail(call, (reply: Reply) => call.send(replyOf(reply, 'appended')));
         settle(!outcome.ok, () => send(outcome));
       });
     } catch (error) {

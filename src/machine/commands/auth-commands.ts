@@ -263,3 +263,8 @@ export function action(name: (typeof actions)[number]): NameRange {
 export function toUseLease(lease: LeaseId): Access {
   return { access: 'write', lease };
 }
+
+/** The need to add or remove members, or to move the leadership. */
+export function toChangeMembers(): Need {
+  return [toWrite(action('members'))];
+}

@@ -48,10 +48,10 @@ export type Order = Tagged extends infer Each
   : never;
 
 /** Placeholder for the tag that a command gets when it is sent. */
-const tag: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
+const placeholder: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
 
-/** Adds a placeholder for the session tag. */
-export function withTag(order: Order): Tagged {
+/** Adds the session tag. @param tag @default a placeholder */
+export function withTag(order: Order, tag = placeholder): Tagged {
   if (order.op !== 'put' || order.sequential || order.ttlMillis !== undefined)
     return { ...order, tag };
   // Most writes are puts, and a spread takes longer than their encoding.
@@ -88,9 +88,9 @@ export function once(
 /** The write, done only if the key has the expected mod revision; undefined: always. */
 export function conditional(
   op: PutOp | DeleteRangeOp,
-  expected: number | undefined,
+  expected: number | null | undefined,
 ): PutOp | DeleteRangeOp | TxnOp {
-  if (expected === undefined) return op;
+  if (expected == null) return op;
   if (op.op === 'deleteRange' && op.end !== null) {
     const message =
       'an expected mod revision is for a single key; a transaction has conditions for more';

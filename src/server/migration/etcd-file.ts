@@ -14,13 +14,9 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { revisionSkippedMax } from '../../base/limits.js';
-import { id, int, MessageType } from '../../grpc/protobuf.js';
 import type { Machine } from '../../machine/machine.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { Reported } from '../offline/backup.js';
-
-/** A lease; its time to live is in seconds. */
-export const StoredLease = new MessageType({ ID: id(1), TTL: int(2) });
 
 /** The entries of `meta` with the revision of the last compaction, begun and completed. */
 export const compactionNames = ['finishedCompactRev', 'scheduledCompactRev'];

@@ -7,9 +7,11 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
+import { leaseIdOf64 } from '../../base/lease-id.js';
 import { commandBytesMax, keyBytesMax } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
-import { KeyValue } from '../../front/etcd/etcd-messages.js';
+import { KeyValue } from '../../generated/etcdserverpb/kv.js';
+import { StoredLease } from '../../generated/etcdstoragepb/storage.js';
 import { decode, ProtobufError } from '../../grpc/protobuf.js';
 import { MachineImporting } from '../../machine/importing.js';
 import type { Machine } from '../../machine/machine.js';
@@ -27,7 +29,6 @@ import {
   hashOf,
   positionBytes,
   revisionOf,
-  StoredLease,
   subRevisionOf,
 } from './etcd-file.js';
 import { authBucketNames, authRowsOf } from './etcd-users.js';
@@ -127,7 +128,7 @@ async function stateOf(
   }
   for (const { value } of reader.entries('lease')) {
     const { ID, TTL } = decode(StoredLease, value);
-    importing.lease(ID, TTL * 1000);
+    importing.lease(leaseIdOf64(ID), Number(TTL) * 1000);
   }
   let revision = Math.max(1, compacted);
   let changes = 0;
@@ -149,18 +150,19 @@ async function stateOf(
 function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {
   const modRevision = revisionOf(entry.key);
   const position = { modRevision, subRevision: subRevisionOf(entry.key) };
-  const { key, value, version, lease, ...revisions } = decode(KeyValue, entry.value);
+  const { key, value, version, ...stored } = decode(KeyValue, entry.value);
+  const lease = leaseIdOf64(stored.lease);
   if (entry.key.length > positionBytes || key.length === 0) {
     return { key, value: new Uint8Array(0), createRevision: 0, ...position, version: 0, lease: 0 };
   }
-  if (revisions.mod_revision !== modRevision || version < 1 || !Number.isSafeInteger(version)) {
+  if (stored.mod_revision !== modRevision || version < 1) {
     throw new WireError(`a key with wrong numbers at revision ${modRevision}`);
   }
   if (key.length > keyBytesMax) throw tooLong('key', key, key.length, keyBytesMax);
   if (value.length > commandBytesMax) {
     throw tooLong('the value of key', key, value.length, commandBytesMax);
   }
-  return { key, value, createRevision: revisions.create_revision, ...position, version, lease };
+  return { key, value, createRevision: stored.create_revision, ...position, version, lease };
 }
 
 function nameOf(key: Uint8Array): string {

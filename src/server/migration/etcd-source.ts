@@ -5,28 +5,18 @@
  */
 
 import * as http2 from 'node:http2';
-import type { LeaseId } from '../../base/lease-id.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { readableMessage } from '../../base/tls-errors.js';
-import * as messages from '../../front/etcd/etcd-messages.js';
-import {
-  decode,
-  type Fields,
-  type MessageOf,
-  MessageType,
-  ProtobufWriter,
-  string,
-  type ValueOf,
-  type Writable,
-} from '../../grpc/protobuf.js';
+import { AuthenticateRequest, AuthenticateResponse } from '../../generated/etcdserverpb/auth.js';
+import * as kv from '../../generated/etcdserverpb/kv.js';
+import * as lease from '../../generated/etcdserverpb/lease.js';
+import { decode, encode, type MessageType, type Writable } from '../../grpc/protobuf.js';
 
 /** Time limit of a call. etcd itself gives up after about 7 s, but a large page takes longer. */
 const answerMillis = 30_000;
 
 /** Before each message of gRPC: a byte that marks compression, and the length as u32. */
 const prefixBytes = 5;
-
-const AuthenticateRequest = new MessageType({ name: string(1), password: string(2) });
-const AuthenticateResponse = new MessageType({ token: string(2) });
 
 /** As a key, the lowest one; as the end of a range, "to the last key". */
 export const firstKey = Uint8Array.of(0);
@@ -41,7 +31,7 @@ export interface SourceAddress {
 }
 
 /** A key of etcd. A deletion has version 0. */
-export type SourceKey = ValueOf<typeof messages.KeyValue>;
+export type SourceKey = Omit<kv.KeyValue, 'lease'> & { readonly lease: LeaseId };
 
 /** A call failed. The connection must not be used any more. */
 export class SourceError extends Error {
@@ -58,7 +48,6 @@ const compacted = 'required revision has been compacted';
 /** Reads from a running etcd. Each call ends in time, and throws only SourceError. */
 export class EtcdSource {
   readonly #session: http2.ClientHttp2Session;
-  readonly #writer = new ProtobufWriter();
   #token: { readonly token?: string } = {};
 
   constructor({ url, tls }: SourceAddress) {
@@ -76,7 +65,7 @@ export class EtcdSource {
 
   async logIn(user: NonNullable<SourceAddress['user']>): Promise<void> {
     const types = [AuthenticateRequest, AuthenticateResponse] as const;
-    this.#token = await this.#call('Auth/Authenticate', types, user);
+    this.#token = { token: (await this.#call('Auth/Authenticate', types, user)).token };
   }
 
   /** The id of etcd's cluster, and its newest revision. */
@@ -86,24 +75,26 @@ export class EtcdSource {
   }
 
   /** At most `limit` keys from `key` on, and the number of all keys from there on. */
-  page(key: Uint8Array, revision: number, limit: number) {
-    return this.#range({ key, range_end: firstKey, revision, limit });
+  async page(key: Uint8Array, revision: number, limit: number) {
+    const page = await this.#range({ key, range_end: firstKey, revision, limit });
+    return { ...page, kvs: page.kvs.map(sourceKey) };
   }
 
   async leases(): Promise<readonly LeaseId[]> {
-    const types = [messages.Empty, messages.LeaseLeasesResponse] as const;
-    return (await this.#call('Lease/LeaseLeases', types, {})).leases.map(({ ID }) => ID);
+    const types = [kv.Empty, lease.LeaseLeasesResponse] as const;
+    const { leases } = await this.#call('Lease/LeaseLeases', types, {});
+    return leases.map(({ ID }) => leaseIdOf64(ID));
   }
 
   /** The full duration of a lease; 0: it has ended. */
   async leaseSeconds(ID: LeaseId): Promise<number> {
-    const types = [messages.LeaseTimeToLiveRequest, messages.LeaseTimeToLiveResponse] as const;
+    const types = [lease.LeaseTimeToLiveRequest, lease.LeaseTimeToLiveResponse] as const;
     return (await this.#call('Lease/LeaseTimeToLive', types, { ID })).grantedTTL;
   }
 
   /** Watches all keys. @returns a function that waits for the next changes: whole revisions. */
   watch(start_revision: number): () => Promise<readonly SourceKey[]> {
-    const types = [messages.WatchRequest, messages.WatchResponse] as const;
+    const types = [kv.WatchRequest, kv.WatchResponse] as const;
     const create_request = { key: firstKey, range_end: firstKey, start_revision };
     const next = this.#open('Watch/Watch', types, { create_request });
     return async () => {
@@ -112,32 +103,34 @@ export class EtcdSource {
       if (end !== undefined) {
         throw new SourceError(end.compact_revision > 0 ? compacted : end.cancel_reason);
       }
-      return answers.flatMap(({ events }) => events.flatMap(({ kv }) => kv ?? []));
+      return answers.flatMap(({ events }) =>
+        events.flatMap((event) => event.kv ?? []).map(sourceKey),
+      );
     };
   }
 
-  #range(request: Writable<typeof messages.RangeRequest.fields>) {
-    return this.#call('KV/Range', [messages.RangeRequest, messages.RangeResponse], request);
+  #range(request: Writable<kv.RangeRequest>) {
+    return this.#call('KV/Range', [kv.RangeRequest, kv.RangeResponse], request);
   }
 
-  async #call<Q extends Fields, R extends Fields>(
+  async #call<Q, R>(
     method: string,
     types: readonly [MessageType<Q>, MessageType<R>],
     request: Writable<Q>,
-  ): Promise<MessageOf<R>> {
+  ): Promise<R> {
     const next = this.#open(method, types, request);
     const [answer] = await next();
     // Node keeps a stream until it is read to its end.
     await next().catch(() => undefined);
-    return answer as MessageOf<R>;
+    return answer as R;
   }
 
   /** Sends a request. @returns a function that waits for one or more answers. */
-  #open<Q extends Fields, R extends Fields>(
+  #open<Q, R>(
     method: string,
     [requestType, answerType]: readonly [MessageType<Q>, MessageType<R>],
     request: Writable<Q>,
-  ): () => Promise<readonly MessageOf<R>[]> {
+  ): () => Promise<readonly R[]> {
     if (this.#session.closed || this.#session.destroyed) throw new SourceError(connectionLost);
     const stream = this.#session.request({
       ':method': 'POST',
@@ -146,7 +139,7 @@ export class EtcdSource {
       te: 'trailers',
       ...this.#token,
     });
-    const framed = this.#writer.encode(requestType, request, prefixBytes);
+    const framed = encode(requestType, request, new Uint8Array(prefixBytes));
     new DataView(framed.buffer, framed.byteOffset).setUint32(1, framed.length - prefixBytes);
     const answers = answersOf(stream);
     // A proxy would end the watch with its requests.
@@ -165,6 +158,10 @@ export class EtcdSource {
       }
     };
   }
+}
+
+function sourceKey(pair: kv.KeyValue): SourceKey {
+  return { ...pair, lease: leaseIdOf64(pair.lease) };
 }
 
 const connectionLost = 'the connection was closed';

@@ -8,8 +8,9 @@ import { createHash } from 'node:crypto';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { EtcdStorage, Steps } from '../../front/etcd/etcd-context.js';
-import { KeyValue } from '../../front/etcd/etcd-messages.js';
-import { ProtobufWriter } from '../../grpc/protobuf.js';
+import { KeyValue } from '../../generated/etcdserverpb/kv.js';
+import { StoredLease } from '../../generated/etcdstoragepb/storage.js';
+import { encode } from '../../grpc/protobuf.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { FrozenKeys } from '../../machine/keys/frozen-keys.js';
 import type { KeyVersion } from '../../machine/keys/key-version.js';
@@ -17,7 +18,7 @@ import type { StateRow } from '../../machine/snapshot/state-rows.js';
 import type { StateView } from '../../replica/api.js';
 import type { BoltEntry } from './bolt-format.js';
 import { type Buckets, boltPages, type FilePart } from './bolt-writer.js';
-import { compactionNames, positionOf, StoredLease } from './etcd-file.js';
+import { compactionNames, positionOf } from './etcd-file.js';
 import { authBuckets } from './etcd-users.js';
 
 /** The buckets of etcd that stay empty. */
@@ -82,26 +83,25 @@ function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets
 /** All versions that may still be read or watched, by their positions. Null: none yet. */
 function* keyEntries(keys: FrozenKeys): Generator<BoltEntry | null> {
   const { revision, historyFrom } = keys;
-  const writer = new ProtobufWriter();
   for (const version of keys.byAge(historyFrom, historyFrom)) {
-    yield version && entryOf(keys, version, writer);
+    yield version && entryOf(keys, version);
   }
   let last = Math.max(1, historyFrom);
   for (const { now } of keys.changes(historyFrom, revision)) {
     last = now.modRevision;
-    yield entryOf(keys, now, writer);
+    yield entryOf(keys, now);
   }
   // etcd continues after its last change or compaction. The deletion of no key moves it further.
   if (revision > last) yield { key: positionOf(revision, 0, true), value: new Uint8Array(0) };
 }
 
-function entryOf({ reader }: FrozenKeys, stored: KeyVersion, writer: ProtobufWriter): BoltEntry {
+function entryOf({ reader }: FrozenKeys, stored: KeyVersion): BoltEntry {
   const { createRevision: create_revision, modRevision: mod_revision, version, lease } = stored;
   const [key, value] = [textBytes(stored.key), reader.valueOf(stored)];
   const pair = { key, create_revision, mod_revision, version, value, lease };
   return {
     key: positionOf(mod_revision, stored.subRevision, version === 0),
-    value: writer.encode(KeyValue, version > 0 ? pair : { key }),
+    value: encode(KeyValue, version > 0 ? pair : { key }),
   };
 }
 
@@ -114,13 +114,12 @@ function* leaseEntries(rows: Iterable<StateRow>): Generator<null, Iterable<BoltE
       (row.id > 0 ? positive : negative).push(row);
     yield null;
   }
-  const writer = new ProtobufWriter();
   return {
     *[Symbol.iterator]() {
       for (const { id: ID, ttlMillis } of positive.concat(negative)) {
         const key = Buffer.alloc(8);
         key.writeBigInt64BE(BigInt(ID));
-        yield { key, value: writer.encode(StoredLease, { ID, TTL: Math.ceil(ttlMillis / 1000) }) };
+        yield { key, value: encode(StoredLease, { ID, TTL: Math.ceil(ttlMillis / 1000) }) };
       }
     },
   };
@@ -139,10 +138,9 @@ function* hash(keys: FrozenKeys, revision: number): Steps<number> {
     if (version !== null) break;
     yield null;
   }
-  const writer = new ProtobufWriter();
   let crc = crc32c(Buffer.from('key'), 0);
   const add = (version: KeyVersion | null): null => {
-    const entry = version && entryOf(keys, version, writer);
+    const entry = version && entryOf(keys, version);
     if (entry !== null) crc = crc32c(entry.value, crc32c(entry.key, crc));
     return null;
   };

@@ -10,22 +10,9 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import {
-  etcdPermission,
-  Permission,
-  storedPermission,
-  UserOptions,
-} from '../../front/etcd/auth-messages.js';
-import {
-  bytes,
-  decode,
-  MessageType,
-  message,
-  ProtobufWriter,
-  repeated,
-  string,
-  type ValueOf,
-} from '../../grpc/protobuf.js';
+import { etcdPermission, storedPermission } from '../../front/etcd/permissions.js';
+import { StoredRole, StoredUser } from '../../generated/etcdstoragepb/storage.js';
+import { decode, encode } from '../../grpc/protobuf.js';
 import {
   type AuthState,
   authNameBytesMax,
@@ -41,18 +28,6 @@ import type { BoltReader } from './bolt-reader.js';
 
 /** The names of the buckets. */
 export const authBucketNames = ['auth', 'authRoles', 'authUsers'] as const;
-
-const StoredRole = new MessageType({
-  name: string(1),
-  keyPermission: repeated(message(2, Permission)),
-});
-
-const StoredUser = new MessageType({
-  name: string(1),
-  password: bytes(2),
-  roles: repeated(string(3)),
-  options: message(4, UserOptions),
-});
 
 /** Reads the users and roles of a file. @throws QuorateError if a name or a key is too long */
 export function* authRowsOf(reader: BoltReader): Generator<AuthRow> {
@@ -74,7 +49,7 @@ export function* authRowsOf(reader: BoltReader): Generator<AuthRow> {
   for (const user of users) yield* userRows(user);
 }
 
-function* roleRows({ name, keyPermission }: ValueOf<typeof StoredRole>): Generator<AuthRow> {
+function* roleRows({ name, keyPermission }: StoredRole): Generator<AuthRow> {
   yield { kind: 'role', name: checkedName(name) };
   for (const permission of keyPermission.map(storedPermission)) {
     // Old versions of etcd stored permissions that allow nothing.
@@ -85,7 +60,7 @@ function* roleRows({ name, keyPermission }: ValueOf<typeof StoredRole>): Generat
   }
 }
 
-function* userRows(user: ValueOf<typeof StoredUser>): Generator<AuthRow> {
+function* userRows(user: StoredUser): Generator<AuthRow> {
   const { name, password, roles: granted, options } = user;
   const text = Buffer.from(password).toString('latin1');
   const hash = options?.no_password ? null : isPasswordHash(text) ? text : '';
@@ -122,7 +97,6 @@ export function authBuckets({
   roles,
   users,
 }: AuthState): Record<(typeof authBucketNames)[number], readonly BoltEntry[]> {
-  const writer = new ProtobufWriter();
   const counter = Buffer.alloc(8);
   counter.writeBigUInt64BE(BigInt(revision));
   const sorted = (entries: (readonly [string, Uint8Array])[]): readonly BoltEntry[] =>
@@ -137,7 +111,7 @@ export function authBuckets({
     authRoles: sorted(
       Array.from(roles.entries(), ([name, all]) => {
         const keyPermission = forKeys(all).map(etcdPermission);
-        return [name, writer.encode(StoredRole, { name, keyPermission })];
+        return [name, encode(StoredRole, { name, keyPermission })];
       }),
     ),
     authUsers: sorted(
@@ -146,7 +120,7 @@ export function authBuckets({
           password: Buffer.from(hash ?? ''),
           options: { no_password: hash === null },
         };
-        return [name, writer.encode(StoredUser, { name, roles, ...password })];
+        return [name, encode(StoredUser, { name, roles, ...password })];
       }),
     ),
   };

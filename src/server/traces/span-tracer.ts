@@ -22,6 +22,7 @@ const entriesKept = 16_384;
 /** The errors that are a fault of the server. For gRPC, the conventions list them. */
 const faults: Readonly<Record<MethodName['protocol'], RegExp>> = {
   grpc: /^(UNKNOWN|DEADLINE_EXCEEDED|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_LOSS)$/,
+  batch: /^(TIMEOUT|NO_LEADER|LEADER_CHANGED|DISCONNECTED|BEHIND|STOPPING|DISK_FAILED)$/,
   native: /^(TIMEOUT|NO_LEADER|LEADER_CHANGED|DISCONNECTED|BEHIND|STOPPING|DISK_FAILED)$/,
   zookeeper: /^(UNIMPLEMENTED|NOT_READ_ONLY)$/,
 };
@@ -90,7 +91,7 @@ export class SpanTracer implements Tracer {
     if (!budget.allows(begunAt)) return null;
     // All times of a trace get the same offset, so that they fit together.
     const offset = this.#clock.wallMillis() - begunAt;
-    const system = protocol === 'native' ? 'quorate' : protocol;
+    const system = protocol === 'native' || protocol === 'batch' ? 'quorate' : protocol;
     const name = `${service || system}/${method}`;
     const attributes = { 'rpc.system.name': system, 'rpc.method': name };
     const options = { kind: otel.SpanKind.SERVER, startTime: offset + begunAt, attributes };

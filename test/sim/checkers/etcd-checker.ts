@@ -6,7 +6,7 @@
  * request, also after a restart. No header has revision 0. Each error is one that the call may get.
  */
 
-import type { ResponseHeader } from '../../../src/front/etcd/etcd-messages.js';
+import type { ResponseHeader } from '../../../src/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../../src/grpc/grpc-status.js';
 import { connectionLost, notSent, type Status, sentAway } from '../workloads/grpc-channel.js';
 import { demand } from './violation.js';

@@ -5,9 +5,9 @@
  */
 
 import { Rng } from '../../../src/base/rng.js';
-import type { ResponseHeader } from '../../../src/front/etcd/etcd-messages.js';
+import type { ResponseHeader } from '../../../src/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../../src/grpc/grpc-status.js';
-import type { Fields, MessageOf, Writable } from '../../../src/grpc/protobuf.js';
+import type { Writable } from '../../../src/grpc/protobuf.js';
 import type { Since } from '../checkers/client-checker.js';
 import {
   type Failure,
@@ -30,7 +30,7 @@ const movesEvery = 10;
 const windows = [300, 4000, 65_535];
 
 /** How to make a call with one request, and what to do with its outcome. */
-export interface UnaryPlan<R extends Fields> {
+export interface UnaryPlan<R> {
   /** The errors that it may get, besides those of any call. @default none */
   readonly refusals?: readonly Refusal[];
   /** Its header only informs: it may be older than earlier ones. @default false */
@@ -41,12 +41,12 @@ export interface UnaryPlan<R extends Fields> {
   /** @default it has the deadline of the world's clients */
   readonly waitsForEver?: boolean;
   /** @param since how recent the answer must be */
-  done?(response: MessageOf<R>, revision: number, since: Since): void;
+  done?(response: R, revision: number, since: Since): void;
   failed?(failure: Failure, since: Since): void;
 }
 
 /** A call in which both sides send many messages. */
-export interface EtcdStream<Q extends Fields> extends Pick<OpenCall<Q>, 'stall'> {
+export interface EtcdStream<Q> extends Pick<OpenCall<Q>, 'stall'> {
   /** @returns the check for the headers of the responses to this request. */
   send(request: Writable<Q>): HeaderCheck;
 }
@@ -79,18 +79,14 @@ export class EtcdClient {
     return `${this.process.name}-${this.#texts}-${'x'.repeat(this.rng.below(30))}`;
   }
 
-  call<Q extends Fields, R extends Fields>(
-    rpc: Rpc<Q, R>,
-    request: Writable<Q>,
-    plan: UnaryPlan<R>,
-  ): void {
+  call<Q, R>(rpc: Rpc<Q, R>, request: Writable<Q>, plan: UnaryPlan<R>): void {
     const { checkers, swarm } = this.world;
     const { address, channel } = this.#choose();
     const check = this.#headers.asked(address);
     const { isStale = false } = plan;
     const shown = checkers.model.indexOfRevision(this.#headers.revisionShownAt(address));
     const since = { index: isStale ? shown : checkers.commits.commitMax, isStale };
-    const responses: MessageOf<R>[] = [];
+    const responses: R[] = [];
     const ended = (status: Status): void => {
       this.open -= 1;
       if (status.code !== statusCode.ok) {
@@ -99,19 +95,19 @@ export class EtcdClient {
       }
       const [response] = responses;
       demand(response !== undefined && responses.length === 1, () => `${rpc.path}: no response`);
-      const revision = check(response['header'] as ResponseHeader, plan.mayLag !== true);
+      const revision = check((response as { header: ResponseHeader }).header, plan.mayLag !== true);
       plan.done?.(response, revision, since);
     };
     this.open += 1;
     const timeoutMillis = plan.waitsForEver === true ? undefined : swarm.workload.timeoutMillis;
-    const message = (response: MessageOf<R>): void => void responses.push(response);
+    const message = (response: R): void => void responses.push(response);
     channel.open(rpc, { timeoutMillis, message, ended }).send(request, true);
   }
 
   /** Opens a stream. Half of them ask to be ended while there is no leader. */
-  stream<Q extends Fields, R extends Fields>(
+  stream<Q, R>(
     rpc: Rpc<Q, R>,
-    receiver: { message(response: MessageOf<R>): void; ended(): void },
+    receiver: { message(response: R): void; ended(): void },
   ): EtcdStream<Q> {
     const { address, channel } = this.#choose();
     const needsLeader = this.rng.below(2) === 0;

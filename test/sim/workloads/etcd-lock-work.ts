@@ -7,7 +7,7 @@
  * renewals have promised (lease-checker.ts), and is reported as lost only if it is.
  */
 
-import type { LeaseRequest } from '../../../src/front/etcd/etcd-messages.js';
+import type { LeaseRequest } from '../../../src/generated/etcdserverpb/lease.js';
 import { text } from '../../machine/fixtures.js';
 import type { HeaderCheck } from '../checkers/etcd-checker.js';
 import { demand } from '../checkers/violation.js';
@@ -37,7 +37,7 @@ export class EtcdLockWork {
   #session: Session | null = null;
   /** It waits for a lease, for the lock, or for its release. */
   #isBusy = false;
-  #keepAlive: EtcdStream<typeof LeaseRequest.fields> | null = null;
+  #keepAlive: EtcdStream<LeaseRequest> | null = null;
   #renewals: Renewal[] = [];
 
   constructor(client: EtcdClient) {
@@ -103,7 +103,7 @@ export class EtcdLockWork {
       this.#keepAlive ??= this.#client.stream(rpcs.keepAlive, {
         message: ({ header, ID, TTL }) => {
           // Responses may overtake each other. The oldest request gives the shortest promise.
-          const renewal = this.#renewals.find(({ lease }) => lease === ID);
+          const renewal = this.#renewals.find(({ lease }) => lease === Number(ID));
           demand(renewal !== undefined, () => `lease ${ID} was renewed without a request`);
           this.#renewals = this.#renewals.filter((other) => other !== renewal);
           renewal.header(header, false);

@@ -3,8 +3,11 @@
  * inverse of src/front/etcd/key-requests.ts, and shares no code with it.
  */
 
-import * as messages from '../../../src/front/etcd/etcd-messages.js';
-import type { Fields, MessageType, ValueOf, Writable } from '../../../src/grpc/protobuf.js';
+import { leaseIdOf64 } from '../../../src/base/lease-id.js';
+import * as kvProto from '../../../src/generated/etcdserverpb/kv.js';
+import * as leaseProto from '../../../src/generated/etcdserverpb/lease.js';
+import * as lockProto from '../../../src/generated/v3lockpb/lock.js';
+import type { MessageType, Writable } from '../../../src/grpc/protobuf.js';
 import type {
   Compare,
   DeleteRangeOp,
@@ -21,31 +24,35 @@ import type {
 import { demand } from '../checkers/violation.js';
 import type { Rpc } from './grpc-channel.js';
 
-function rpc<Q extends Fields, R extends Fields>(
-  path: string,
-  request: MessageType<Q>,
-  response: MessageType<R>,
-): Rpc<Q, R> {
+function rpc<Q, R>(path: string, request: MessageType<Q>, response: MessageType<R>): Rpc<Q, R> {
   return { path: `/${path.includes('.') ? '' : 'etcdserverpb.'}${path}`, request, response };
 }
 
 /** The methods that simulated clients call. */
 export const rpcs = {
-  range: rpc('KV/Range', messages.RangeRequest, messages.RangeResponse),
-  put: rpc('KV/Put', messages.PutRequest, messages.PutResponse),
-  deleteRange: rpc('KV/DeleteRange', messages.DeleteRangeRequest, messages.DeleteRangeResponse),
-  txn: rpc('KV/Txn', messages.TxnRequest, messages.TxnResponse),
-  compact: rpc('KV/Compact', messages.CompactionRequest, messages.HeaderOnly),
-  watch: rpc('Watch/Watch', messages.WatchRequest, messages.WatchResponse),
-  grant: rpc('Lease/LeaseGrant', messages.LeaseGrantRequest, messages.LeaseGrantResponse),
-  revoke: rpc('Lease/LeaseRevoke', messages.LeaseRequest, messages.HeaderOnly),
-  keepAlive: rpc('Lease/LeaseKeepAlive', messages.LeaseRequest, messages.LeaseKeepAliveResponse),
-  lock: rpc('v3lockpb.Lock/Lock', messages.LockRequest, messages.LockResponse),
-  unlock: rpc('v3lockpb.Lock/Unlock', messages.UnlockRequest, messages.HeaderOnly),
+  range: rpc('KV/Range', kvProto.RangeRequest, kvProto.RangeResponse),
+  put: rpc('KV/Put', kvProto.PutRequest, kvProto.PutResponse),
+  deleteRange: rpc('KV/DeleteRange', kvProto.DeleteRangeRequest, kvProto.DeleteRangeResponse),
+  txn: rpc('KV/Txn', kvProto.TxnRequest, kvProto.TxnResponse),
+  compact: rpc('KV/Compact', kvProto.CompactionRequest, kvProto.HeaderOnly),
+  watch: rpc('Watch/Watch', kvProto.WatchRequest, kvProto.WatchResponse),
+  grant: rpc('Lease/LeaseGrant', leaseProto.LeaseGrantRequest, leaseProto.LeaseGrantResponse),
+  revoke: rpc('Lease/LeaseRevoke', leaseProto.LeaseRequest, kvProto.HeaderOnly),
+  keepAlive: rpc(
+    'Lease/LeaseKeepAlive',
+    leaseProto.LeaseRequest,
+    leaseProto.LeaseKeepAliveResponse,
+  ),
+  lock: rpc('v3lockpb.Lock/Lock', lockProto.LockRequest, lockProto.LockResponse),
+  unlock: rpc('v3lockpb.Lock/Unlock', lockProto.UnlockRequest, kvProto.HeaderOnly),
 };
 
-type Request<Name extends keyof typeof rpcs> = Writable<(typeof rpcs)[Name]['request']['fields']>;
-type Response<Name extends keyof typeof rpcs> = ValueOf<(typeof rpcs)[Name]['response']>;
+type Request<Name extends keyof typeof rpcs> = Writable<
+  ReturnType<(typeof rpcs)[Name]['request']['decode']>
+>;
+type Response<Name extends keyof typeof rpcs> = ReturnType<
+  (typeof rpcs)[Name]['response']['decode']
+>;
 
 /** The result of one operation of a transaction. One field is set. */
 export interface ResponseOp {
@@ -74,7 +81,9 @@ export function rangeRequest(op: RangeOp): Request<'range'> {
     limit: op.limit,
     revision: op.revision,
     sort_order: op.descending ? 2 : 1,
-    sort_target: ['key', 'version', 'create', 'mod', 'value'].indexOf(op.sortBy),
+    sort_target: ['key', 'version', 'create', 'mod', 'value'].indexOf(
+      op.sortBy,
+    ) as kvProto.RangeRequest_SortTarget,
     keys_only: op.keysOnly,
     count_only: op.countOnly,
     min_mod_revision: op.minModRevision,
@@ -124,10 +133,10 @@ function compareWords(compare: Compare): object {
 }
 
 /** A key of a response. */
-export function pairOf(kv: ValueOf<typeof messages.KeyValue>): KeyValue {
-  const { key, value, version, lease } = kv;
+export function pairOf(kv: kvProto.KeyValue): KeyValue {
+  const { key, value, version } = kv;
   const revisions = { createRevision: kv.create_revision, modRevision: kv.mod_revision };
-  return { key, value, ...revisions, version, lease };
+  return { key, value, ...revisions, version, lease: leaseIdOf64(kv.lease) };
 }
 
 /** The result of a range. */

@@ -9,9 +9,9 @@
  * with the last state that this server has shown.
  */
 
-import * as messages from '../../../src/front/etcd/auth-messages.js';
-import { Empty, HeaderOnly, type WatchResponse } from '../../../src/front/etcd/etcd-messages.js';
-import type { Fields, MessageType, ValueOf, Writable } from '../../../src/grpc/protobuf.js';
+import * as authProto from '../../../src/generated/etcdserverpb/auth.js';
+import { Empty, HeaderOnly, type WatchResponse } from '../../../src/generated/etcdserverpb/kv.js';
+import type { MessageType, Writable } from '../../../src/grpc/protobuf.js';
 import type { Index } from '../../../src/raft/types.js';
 import { text } from '../../machine/fixtures.js';
 import type { Since } from '../checkers/client-checker.js';
@@ -61,35 +61,35 @@ export class EtcdUserWork {
     const missing = ['root', guest].find((name) => !facts.has(`user ${name}`));
     if (missing !== undefined) {
       const options = { no_password: true };
-      this.#change('UserAdd', messages.UserAddRequest, { name: missing, options });
+      this.#change('UserAdd', authProto.UserAddRequest, { name: missing, options });
     } else if (!facts.has('root has root')) this.#grantRole('root');
     else if (!facts.has(`role ${guest}`)) {
-      this.#change('RoleAdd', messages.NameRequest, { name: guest });
+      this.#change('RoleAdd', authProto.NameRequest, { name: guest });
     } else if (!facts.has('on')) this.#change('AuthEnable', Empty, {});
     else if (rng.below(changesEvery) > 0) {
       this.#operator.call(rpcs.put, { key, value: text(this.#operator.text()) }, {});
     } else if (auth.admitsGuest('keys')) this.#revoke();
     else {
       this.#grantRole(guest);
-      const request = { name: guest, perm: { permType: 2, key } };
-      this.#change('RoleGrantPermission', messages.RoleGrantPermissionRequest, request);
+      const request = { name: guest, perm: { permType: 2, key } } as const;
+      this.#change('RoleGrantPermission', authProto.RoleGrantPermissionRequest, request);
     }
   }
 
   #grantRole(name: string): void {
-    this.#change('UserGrantRole', messages.UserGrantRoleRequest, { user: name, role: name });
+    this.#change('UserGrantRole', authProto.UserGrantRoleRequest, { user: name, role: name });
   }
 
   #revoke(): void {
     if (this.#operator.rng.below(2) === 0) {
-      this.#change('UserRevokeRole', messages.UserRevokeRoleRequest, { name: guest, role: guest });
+      this.#change('UserRevokeRole', authProto.UserRevokeRoleRequest, { name: guest, role: guest });
     } else {
       const request = { role: guest, key };
-      this.#change('RoleRevokePermission', messages.RoleRevokePermissionRequest, request);
+      this.#change('RoleRevokePermission', authProto.RoleRevokePermissionRequest, request);
     }
   }
 
-  #change<Q extends Fields>(method: string, type: MessageType<Q>, request: Writable<Q>): void {
+  #change<Q>(method: string, type: MessageType<Q>, request: Writable<Q>): void {
     const rpc = { path: `/etcdserverpb.Auth/${method}`, request: type, response: HeaderOnly };
     const refusals = ['userExists', 'roleExists', 'roleNotGranted', 'notGranted'] as const;
     this.#operator.call(rpc, request, { refusals, mayLag: true });
@@ -146,7 +146,7 @@ export class EtcdUserWork {
   }
 
   /** A guest who has access again may see earlier changes, as in a read of the past. */
-  #watched({ events, created, canceled, compact_revision }: ValueOf<typeof WatchResponse>): void {
+  #watched({ events, created, canceled, compact_revision }: WatchResponse): void {
     const { checkers, marks } = this.#guest.world;
     if (canceled && !created && compact_revision === 0) marks.hit('etcd watch lost its permission');
     for (const { kv } of events) {

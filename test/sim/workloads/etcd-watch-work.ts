@@ -9,8 +9,7 @@
  */
 
 import type { KeyEvent } from '../../../src/client/types/key-shapes.js';
-import type { Event, WatchRequest, WatchResponse } from '../../../src/front/etcd/etcd-messages.js';
-import type { ValueOf } from '../../../src/grpc/protobuf.js';
+import type { Event, WatchRequest, WatchResponse } from '../../../src/generated/etcdserverpb/kv.js';
 import { text } from '../../machine/fixtures.js';
 import { KeyWorld } from '../../machine/key-world.js';
 import type { HeaderCheck } from '../checkers/etcd-checker.js';
@@ -30,7 +29,7 @@ const stallMillisMax = 4000;
 /** The id of responses for all watches of a stream. */
 const allWatches = -1;
 
-type Response = ValueOf<typeof WatchResponse>;
+type Response = WatchResponse;
 
 interface Watch {
   /** Its `revision` is where the present stream begins it; 0: from now on. */
@@ -48,7 +47,7 @@ interface Watch {
 export class EtcdWatchWork {
   readonly #client: EtcdClient;
   readonly #keys: KeyWorld;
-  #stream: EtcdStream<typeof WatchRequest.fields> | null = null;
+  #stream: EtcdStream<WatchRequest> | null = null;
   /** The watches that the present stream does not have yet. The first one was requested. */
   readonly #waiting: Watch[] = [];
   readonly #byId = new Map<number, Watch>();
@@ -133,7 +132,7 @@ export class EtcdWatchWork {
     const create_request = {
       ...rangeWords(watch.watched),
       start_revision: watch.next,
-      filters: only === null ? [] : [only === 'put' ? 1 : 0],
+      filters: only === null ? [] : ([only === 'put' ? 1 : 0] as const),
       prev_kv: previous,
       progress_notify: this.#client.rng.below(3) === 0,
     };
@@ -197,7 +196,7 @@ export class EtcdWatchWork {
   }
 }
 
-function eventOf({ type, kv, prev_kv }: ValueOf<typeof Event>): KeyEvent {
+function eventOf({ type, kv, prev_kv }: Event): KeyEvent {
   demand(kv !== undefined, () => 'an event has no key');
   const previous = prev_kv === undefined ? {} : { previous: pairOf(prev_kv) };
   return { type: type === 0 ? 'put' : 'delete', ...pairOf(kv), ...previous };

@@ -5,14 +5,7 @@
  */
 
 import { statusCode } from '../../../src/grpc/grpc-status.js';
-import {
-  decode,
-  type Fields,
-  type MessageOf,
-  type MessageType,
-  ProtobufWriter,
-  type Writable,
-} from '../../../src/grpc/protobuf.js';
+import { decode, encode, type MessageType, type Writable } from '../../../src/grpc/protobuf.js';
 import { frameFlag, frameHeaderBytes, frameType, u32, u32At } from '../../../src/http2/frames.js';
 import { HpackDecoder, HpackEncoder } from '../../../src/http2/hpack.js';
 import { preface } from '../../../src/http2/http2-connection.js';
@@ -31,10 +24,8 @@ const prefixBytes = 5;
 /** The id of the setting for the window of each stream. */
 const initialWindowSize = 4;
 
-const writer = new ProtobufWriter();
-
 /** A method of a service. */
-export interface Rpc<Q extends Fields = Fields, R extends Fields = Fields> {
+export interface Rpc<Q = unknown, R = unknown> {
   readonly path: string;
   readonly request: MessageType<Q>;
   readonly response: MessageType<R>;
@@ -58,18 +49,18 @@ export const sentAway: Status = { code: statusCode.unavailable, message: 'sent a
 const tooLate: Status = { code: statusCode.deadlineExceeded, message: 'context deadline exceeded' };
 
 /** A call to make, and its receiver. Neither function is called within `open`. */
-export interface CallPlan<R extends Fields> {
+export interface CallPlan<R> {
   /** @default no deadline */
   readonly timeoutMillis?: number | undefined;
   /** Names and values. */
   readonly metadata?: readonly string[];
-  message(response: MessageOf<R>): void;
+  message(response: R): void;
   /** Called once. */
   ended(status: Status): void;
 }
 
 /** A call that is under way. */
-export interface OpenCall<Q extends Fields> {
+export interface OpenCall<Q> {
   send(request: Writable<Q>, isLast?: boolean): void;
   /** Does not open the window of this call for a time, as if its program did not read. */
   stall(millis: number): void;
@@ -77,7 +68,7 @@ export interface OpenCall<Q extends Fields> {
 
 interface Stream {
   readonly type: MessageType;
-  readonly plan: CallPlan<Fields>;
+  readonly plan: CallPlan<unknown>;
   /** The start of a message that has not arrived completely. */
   rest: Uint8Array;
   /** Bytes received since the last window update. */
@@ -116,11 +107,11 @@ export class GrpcChannel {
     });
   }
 
-  open<Q extends Fields, R extends Fields>(rpc: Rpc<Q, R>, plan: CallPlan<R>): OpenCall<Q> {
+  open<Q, R>(rpc: Rpc<Q, R>, plan: CallPlan<R>): OpenCall<Q> {
     this.#lastId += 2;
     const id = this.#lastId;
     const state = { rest: new Uint8Array(0), received: 0, isStalled: false };
-    const stream: Stream = { type: rpc.response, plan: plan as CallPlan<Fields>, ...state };
+    const stream: Stream = { type: rpc.response, plan: plan as CallPlan<unknown>, ...state };
     this.#streams.set(id, stream);
     const { timeoutMillis, metadata = [] } = plan;
     const headers = [':method', 'POST', ':scheme', 'http', ':path', rpc.path];
@@ -133,7 +124,7 @@ export class GrpcChannel {
     this.#frame(frameType.headers, frameFlag.endHeaders, id, block);
     return {
       send: (request, isLast = false) => {
-        const bytes = writer.encode(rpc.request, request, prefixBytes);
+        const bytes = encode(rpc.request, request, new Uint8Array(prefixBytes));
         bytes.set([0, ...u32(bytes.length - prefixBytes)]);
         this.#frame(frameType.data, isLast ? frameFlag.endStream : 0, id, bytes);
       },
@@ -192,7 +183,7 @@ export class GrpcChannel {
     let bytes = joined(stream.rest, payload);
     while (bytes.length >= prefixBytes && bytes.length >= prefixBytes + u32At(bytes, 1)) {
       const end = prefixBytes + u32At(bytes, 1);
-      stream.plan.message(decode(stream.type, bytes, prefixBytes, end));
+      stream.plan.message(decode(stream.type, bytes.subarray(prefixBytes, end)));
       bytes = bytes.subarray(end);
     }
     stream.rest = bytes;

@@ -1,0 +1,21 @@
+# The schemas of all gRPC APIs. `make check` lints them, and looks for changes that break clients.
+version: v2
+modules:
+  - path: src/proto
+lint:
+  use: [STANDARD]
+  except:
+    # A transaction contains the requests of other methods, and several methods share a response.
+    - RPC_REQUEST_RESPONSE_UNIQUE
+    - RPC_REQUEST_STANDARD_NAME
+    - RPC_RESPONSE_STANDARD_NAME
+    - SERVICE_SUFFIX
+  # Others have chosen the names in these.
+  ignore:
+    - src/proto/etcdserverpb
+    - src/proto/etcdstoragepb
+    - src/proto/grpc
+    - src/proto/v3electionpb
+    - src/proto/v3lockpb
+breaking:
+  use: [WIRE_JSON]

@@ -1,0 +1,137 @@
+/**
+ * A call within a batch. Its method sees no difference from a call of its own.
+ *
+ * Invariant: its batch is told once that it has ended, and gets no result afterwards.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Begun, RequestMeter } from '../../base/meters.js';
+import type { GrpcError } from '../../grpc/grpc-status.js';
+import type { Call, ClientPath } from '../../grpc/methods.js';
+import type { MessageType } from '../../grpc/protobuf.js';
+import type { Pass } from '../base/gate.js';
+
+/** What a call counts as, for the limits of a client. */
+export type CallKind = 'requests' | 'follows' | 'watches';
+
+/** What a call needs of its batch. */
+export interface BatchedCallOwner {
+  readonly client: ClientPath;
+  readonly pass: Pass;
+  readonly queuedBytes: number;
+  respond(id: number, type: MessageType, message: object): number;
+  fail(id: number, error: ErrorInfo): void;
+  callEnded(call: BatchedCall): void;
+}
+
+interface BatchedCallInit {
+  readonly id: number;
+  readonly kind: CallKind;
+  /** See `BatchCall.credit` in quorate.proto. */
+  readonly credit: number;
+  readonly method: { readonly response: MessageType; readonly meter: RequestMeter };
+}
+
+const nothing = (): void => undefined;
+
+/** An error of the service as it was before gRPC's status was chosen for it. */
+export function causeOf({ cause, message }: GrpcError): ErrorInfo {
+  return cause ?? { code: 'BAD_REQUEST', message };
+}
+
+/** One call. */
+export class BatchedCall implements Call<object> {
+  readonly id: number;
+  readonly kind: CallKind;
+  readonly token = undefined;
+  isOver = false;
+  /** Its share of the reads that may run at once. */
+  weight = 0;
+  /** Tells the method that it may send again. */
+  drained: () => void = nothing;
+  readonly #batch: BatchedCallOwner;
+  readonly #method: BatchedCallInit['method'];
+  /** Null: it is not counted, because its duration says nothing. */
+  readonly #begun: Begun | null;
+  #credit: number;
+  #left: () => void = nothing;
+
+  constructor(batch: BatchedCallOwner, { id, kind, credit, method }: BatchedCallInit) {
+    this.id = id;
+    this.kind = kind;
+    this.#batch = batch;
+    this.#credit = credit;
+    this.#method = method;
+    this.#begun = kind === 'requests' ? method.meter.begin() : null;
+  }
+
+  get client(): ClientPath {
+    return this.#batch.client;
+  }
+
+  /** All calls of a batch have its login. */
+  get pass(): Pass {
+    return this.#batch.pass;
+  }
+
+  get queuedBytes(): number {
+    return this.#credit > 0 ? this.#batch.queuedBytes : Number.POSITIVE_INFINITY;
+  }
+
+  /** The client accepts this many more bytes. */
+  grant(bytes: number): void {
+    this.#credit += bytes;
+    this.drained();
+  }
+
+  /** The client, or its stream, has ended the call. */
+  cancel(): void {
+    if (this.#finish('DISCONNECTED')) this.#left();
+  }
+
+  onDrained(then: () => void): void {
+    this.drained = then;
+  }
+
+  onCancelled(then: () => void): void {
+    this.#left = then;
+  }
+
+  send(message: object): void {
+    if (!this.isOver) this.#credit -= this.#batch.respond(this.id, this.#method.response, message);
+  }
+
+  reply(message: object): void {
+    this.send(message);
+    this.#finish(null);
+  }
+
+  fail(error: GrpcError): void {
+    if (this.isOver) return;
+    const cause = causeOf(error);
+    this.#batch.fail(this.id, cause);
+    this.#finish(cause.code);
+  }
+
+  /** No method of the service ends without a response or an error, or replies in parts. */
+  readonly end = unused;
+  readonly encodePart = unused;
+  readonly beginReply = unused;
+  readonly sendPart = unused;
+
+  /** It has only one request. */
+  setPaused(): void {}
+
+  #finish(code: string | null): boolean {
+    if (this.isOver) return false;
+    this.isOver = true;
+    if (this.#begun !== null) this.#method.meter.end(this.#begun, code);
+    this.#batch.callEnded(this);
+    return true;
+  }
+}
+
+function unused(): never {
+  assert(false, 'a call in a batch ends with a response or an error');
+}

@@ -1,0 +1,255 @@
+/**
+ * The calls of Follow and FollowPrefix. A follow reads existing records, waits for more, and reads
+ * ahead by one response only.
+ *
+ * Invariants: records are sent in order, each once, none skipped. A follow that had to wait is
+ * pumped later: after another one has read, or when its client has.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Call } from '../../grpc/methods.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import type {
+  Outcome,
+  PrefixCursor,
+  PrefixRead,
+  RecordsRead,
+  ReplicaApi,
+} from '../../replica/api.js';
+import { grpcError, queuedBytesMax } from './calls.js';
+
+/** Maximum number of follows of one connection that read at once. A response may have 2 MiB. */
+const readingMax = 16;
+
+/** Maximum number of records in one response. The client can process them while the next are
+ * read. */
+const pageRecordsMax = 1024;
+
+/** The follows of a connection take turns at reading. Otherwise a client that comes from a lost
+ * server with a thousand follows would make this one hold a thousand responses at once. */
+export class ReadTurns {
+  #reading = 0;
+  /** Pumps of the follows that wait, the longest wait first. */
+  readonly #waiting = new Set<() => void>();
+
+  /** Whether a follow may read now. If so, it must. If not, `pump` is called when it may. */
+  take(pump: () => void): boolean {
+    if (this.#reading >= readingMax) {
+      this.#waiting.add(pump);
+      return false;
+    }
+    this.#reading += 1;
+    return true;
+  }
+
+  /** A read has ended. */
+  release(): void {
+    this.#reading -= 1;
+    for (const pump of this.#waiting) {
+      if (this.#reading >= readingMax) return;
+      this.#waiting.delete(pump);
+      pump();
+    }
+  }
+}
+
+/** What a follow works with. */
+interface FollowDeps<Response> {
+  readonly replica: ReplicaApi;
+  readonly turns: ReadTurns;
+  readonly call: Call<Response>;
+}
+
+abstract class Follow<Read, Response> {
+  protected readonly call: Call<Response>;
+  protected isReading = false;
+  readonly #turns: ReadTurns;
+  /** There may be more records than the last read has found. */
+  #hasMore = true;
+
+  constructor({ turns, call }: FollowDeps<Response>) {
+    this.#turns = turns;
+    this.call = call;
+    call.onDrained(this.pump);
+  }
+
+  abstract start(): void;
+
+  abstract stop(): void;
+
+  protected abstract read(limit: number, answer: (outcome: Outcome<Read>) => void): void;
+
+  /** Sends what was read. @returns whether there is more. */
+  protected abstract send(read: Read): boolean;
+
+  /** Continues to read, if there is more and it may be sent. */
+  protected readonly pump = (): void => {
+    if (this.call.isOver || this.isReading || !this.#hasMore) return;
+    if (this.call.queuedBytes >= queuedBytesMax || !this.#turns.take(this.pump)) return;
+    this.isReading = true;
+    this.#hasMore = false;
+    this.read(pageRecordsMax, (outcome) => this.#read(outcome));
+  };
+
+  protected readonly changed = (): void => {
+    this.#hasMore = true;
+    this.pump();
+  };
+
+  protected fail(error: ErrorInfo): void {
+    this.stop();
+    this.call.fail(grpcError(error));
+  }
+
+  #read(outcome: Outcome<Read>): void {
+    this.isReading = false;
+    this.#turns.release();
+    if (this.call.isOver) return;
+    if (!outcome.ok) return this.fail(outcome.error);
+    if (this.send(outcome.value)) this.#hasMore = true;
+    this.pump();
+  }
+}
+
+/** The follow of all streams with a prefix. A reply may have no records: the client needs each new
+ * `beganAt`. */
+export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
+  readonly #cursor: PrefixCursor;
+  /** The last `beganAt` that was sent. */
+  #sentBeganAt: number | null = null;
+
+  constructor(
+    { prefix, after }: Decoded<v1.FollowPrefixRequest>,
+    deps: FollowDeps<v1.FollowPrefixResponse>,
+  ) {
+    super(deps);
+    const position = after ?? { index: 0, stream: '', seq: 0, beganAt: null };
+    this.#cursor = deps.replica.readPrefix(prefix, position, this.changed);
+  }
+
+  start(): void {
+    this.pump();
+  }
+
+  stop(): void {
+    this.#cursor.stop();
+  }
+
+  protected read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void): void {
+    this.#cursor.read(limit, answer);
+  }
+
+  protected send({ records, beganAt, more }: PrefixRead): boolean {
+    if (records.length > 0 || beganAt !== this.#sentBeganAt) {
+      this.call.send({ records, beganAt });
+    }
+    this.#sentBeganAt = beganAt;
+    return more;
+  }
+}
+
+/** The follow of one stream. The next read starts after the last record sent. If that position was
+ * trimmed meanwhile, the follow fails with TRIMMED. It also fails if the client has records that
+ * were lost when this cluster replaced another one. A follow from the first record kept reports its
+ * position at once, so that it has one before there is a record. It fails with NOT_FOUND when
+ * the stream is deleted. The client gets the stream's id at once, to continue on another server. */
+export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
+  readonly #request: v1.FollowRequest;
+  readonly #replica: ReplicaApi;
+  /** 0: from the first record kept, which the first read finds. */
+  #nextSeq: number;
+  /** The position that the client has. It is lower if only records of other keys came since. */
+  #reportedSeq: number;
+  /** See `SameStream`; undefined: it has not seen the stream yet. */
+  #existedAt: number | undefined;
+  #unsubscribe: () => void = () => {};
+
+  constructor(request: v1.FollowRequest, deps: FollowDeps<v1.ReadResponse>) {
+    super(deps);
+    this.#request = request;
+    this.#nextSeq = request.fromSeq;
+    this.#reportedSeq = request.fromSeq;
+    this.#existedAt = request.streamId || undefined;
+    this.#replica = deps.replica;
+  }
+
+  start(): void {
+    const { stream, origin } = this.#request;
+    this.#unsubscribe = this.#replica.onAppended(stream, this.changed);
+    if (origin === null) this.pump();
+    else this.#compare(origin);
+  }
+
+  stop(): void {
+    this.#unsubscribe();
+  }
+
+  protected read(limit: number, answer: (outcome: Outcome<RecordsRead>) => void): void {
+    const { stream, key } = this.#request;
+    const existedAt = this.#existedAt;
+    const range = { from: { seq: this.#nextSeq }, backwards: false, limit, bytesMax: 0 };
+    const only = {
+      ...(key !== '' && { key }),
+      ...(existedAt !== undefined && { existedAt }),
+    };
+    this.#replica.readRecords(stream, { ...range, ...only }, 'stale', answer);
+  }
+
+  protected send(read: RecordsRead): boolean {
+    const { records, streamId, firstSeq, nextSeq } = read;
+    const isNew = this.#existedAt === undefined && streamId !== 0;
+    if (isNew) this.#existedAt = streamId;
+    const last = records.at(-1);
+    this.#nextSeq = last === undefined ? Math.max(this.#nextSeq, nextSeq) : last.seq + 1;
+    // Report a position without records before retention can overtake the one that the client has.
+    const isFarBehind = this.#nextSeq - this.#reportedSeq > (nextSeq - firstSeq) / 2;
+    if (last !== undefined || this.#reportedSeq === 0 || isFarBehind || isNew) {
+      this.#reportedSeq = this.#nextSeq;
+      this.call.send({ ...read, complete: false });
+    }
+    return this.#nextSeq < nextSeq;
+  }
+
+  /** Begins if the record before the client's position is the one that the client has. Then all
+   * earlier ones are the same, too: leaders of the lost cluster had different terms, and records
+   * written here since have a later time. */
+  #compare({ sharedIndex, index, term, timeMillis }: v1.FollowRequest_Origin): void {
+    this.isReading = true;
+    const from = { seq: this.#nextSeq - 1 };
+    const range = { from, backwards: false, limit: 1, bytesMax: 0 };
+    this.#replica.readRecords(this.#request.stream, range, 'linearizable', (outcome) => {
+      const [last] = outcome.ok ? outcome.value.records : [];
+      const isSame = last?.index === index && last.term === term && last.timeMillis === timeMillis;
+      if (isSame) this.#go();
+      else this.#findSplit(sharedIndex);
+    });
+  }
+
+  /** Begins if the client's position is in the part of the log that both clusters share. */
+  #findSplit(sharedIndex: number): void {
+    this.#replica.splitAt(this.#request.stream, sharedIndex, (outcome) => {
+      if (this.call.isOver) return;
+      if (outcome.ok) {
+        const { firstSeq, nextSeq } = outcome.value;
+        // If no older record is kept, it is unknown which ones there were.
+        if (firstSeq < nextSeq && this.#nextSeq <= nextSeq) return this.#go();
+      }
+      this.fail(outcome.ok ? this.#lost(outcome.value.nextSeq) : outcome.error);
+    });
+  }
+
+  #go(): void {
+    this.isReading = false;
+    this.pump();
+  }
+
+  #lost(expected: number): ErrorInfo {
+    const { stream } = this.#request;
+    const message =
+      `this cluster replaced another one, and the records of the stream "${stream}" ` +
+      `from ${expected} on are lost: continue from there, and discard the ones that you ` +
+      'have';
+    return { code: 'TRIMMED', message, expected };
+  }
+}
