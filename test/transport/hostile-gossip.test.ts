@@ -11,7 +11,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { framedRpc, gossipProtocol, guestOf, withLength } from './gossip-wire-world.js';
-import { besiege, closeOfStream, intruder, type Server } from './hostile-world.js';
+import { besiege, closeOf, closeOfStream, intruder, type Server } from './hostile-world.js';
 import { bytes, realClock, within } from './transport-world.js';
 
 const test = suite('unknown peers on the broadcast');
@@ -87,6 +87,19 @@ test(
     await within(closeOfStream(stream), 'the end of the stream', waitMillis);
     await node.stop();
     assert.equal(victim.owner.updates, []);
+  }),
+);
+
+test(
+  'without a handshake a peer that speaks gossipsub is not told the topic',
+  besiege(async (victim) => {
+    const { node, connection } = await intruder(victim);
+    let streams = 0;
+    await node.handle(gossipProtocol, () => {
+      streams += 1;
+    });
+    await within(closeOf(connection), 'the end of the unused connection', waitMillis);
+    assert.is(streams, 0);
   }),
 );
 

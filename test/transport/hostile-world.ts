@@ -4,6 +4,7 @@
  */
 
 import { connect, type Socket } from 'node:net';
+import { identify } from '@libp2p/identify';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { noise } from '@libp2p/noise';
 import { tcp } from '@libp2p/tcp';
@@ -114,6 +115,7 @@ export async function intruder(
     transports: [tcp()],
     connectionEncrypters: [encrypter],
     streamMuxers: [yamux()],
+    services: { identify: identify({ runOnConnectionOpen: false }) },
     connectionMonitor: { enabled: false },
   });
   intruders.push(node);

@@ -5,8 +5,9 @@
 
 import { createSocket } from 'node:dgram';
 import { networkInterfaces } from 'node:os';
-import type { PeerInfo } from '@libp2p/interface';
+import type { Libp2p, PeerInfo } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
+import { createLibp2p } from 'libp2p';
 import { test as testAnywhere } from 'uvu';
 import * as assert from 'uvu/assert';
 import { generatePeerKey, peerIdOfKey } from '../../src/transport/api/peer-key.js';
@@ -14,9 +15,9 @@ import type { Transport } from '../../src/transport/api/transport.js';
 import { completeOptions } from '../../src/transport/api/transport-options.js';
 import {
   askAgain,
-  type LocalDiscovery,
+  type LocalDiscoveryInit,
+  localDiscovery,
   Sightings,
-  startDiscovery,
 } from '../../src/transport/discovery/mdns.js';
 import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
 import { HandClock } from '../replica/hand-clock.js';
@@ -41,6 +42,12 @@ async function start(name: string, clusterName: string, mdnsIntervalMillis = 300
   const owner = new Owner(name);
   await within(transport.start(owner), 'start');
   return { transport, owner, log };
+}
+
+/** A node with nothing but mDNS. */
+function startDiscovery(init: LocalDiscoveryInit): Promise<Libp2p> {
+  const { service, announceFilter } = localDiscovery(init);
+  return createLibp2p({ addresses: { announceFilter }, peerDiscovery: [service] });
 }
 
 /** Whether a datagram to the group comes back on this machine. */
@@ -149,7 +156,7 @@ test('a lost answer costs a second, not an interval', async () => {
       );
     }
   };
-  const begin = async (self: string, addresses: () => string[]): Promise<LocalDiscovery> => {
+  const begin = async (self: string, addresses: () => string[]): Promise<Libp2p> => {
     const where = { host: '127.0.0.1', port: 1, mdns: true, clusterName: 'lossy' };
     const privateKey = new Uint8Array(0);
     const options = { ...where, privateKey, mdnsPort, mdnsIntervalMillis: 600_000 };
@@ -182,19 +189,19 @@ test('a lost answer costs a second, not an interval', async () => {
       clock.pass(1000);
       await until('the answer to the second question', () => found.includes(old));
     } finally {
-      await within(asking.stop(), 'stop');
+      await within(Promise.resolve(asking.stop()), 'stop');
     }
   } finally {
-    await within(answering.stop(), 'stop');
+    await within(Promise.resolve(answering.stop()), 'stop');
   }
   assert.is(clock.waiting, 0, 'questions that would be asked after the end');
 });
 
-test('a server is found where its announcement came from, whatever it announces', async () => {
+test('a server is found where its announcement came from, and libp2p does not store it', async () => {
   const announced = '203.0.113.5:4001';
   const found = new Map<string, readonly string[]>();
   const done: (() => void)[] = [];
-  const begin = async (clusterName: string): Promise<LocalDiscovery> => {
+  const begin = async (clusterName: string): Promise<Libp2p> => {
     const privateKey = await generatePeerKey();
     const self = peerIdOfKey(privateKey);
     const where = { privateKey, host: '0.0.0.0', port: 1, mdns: true, clusterName };
@@ -222,6 +229,9 @@ test('a server is found where its announcement came from, whatever it announces'
       );
       assert.equal(others, [announced]);
     }
+    // A flood of false announcements would fill the store.
+    await new Promise((resolve) => setImmediate(resolve));
+    for (const node of running) assert.equal(await node.peerStore.all(), []);
   } finally {
     await within(Promise.all(running.map((each) => each.stop())), 'stop');
   }

@@ -1,8 +1,9 @@
 /**
  * The broadcast of a cluster: gossipsub with one topic, only among peers that completed the
- * handshake. libp2p passes no connections or streams to gossipsub. Gossipsub gets a registrar that
- * only this file answers, so a peer without a handshake cannot reach its code. It dials no peers
- * and discovers none.
+ * handshake. Gossipsub is a service of the node, and `GossipTopic` is a second one that guards it.
+ * libp2p would hand gossipsub every peer that it identifies, and every stream. But the node
+ * identifies nobody, and the guard checks each stream first. So a peer without a handshake cannot
+ * reach gossipsub's code. It dials no peers and discovers none.
  *
  * This file opens all streams in parallel. Gossipsub would open them one after the other, and a
  * slow peer would delay all. Gossipsub does not sign messages: their authors already sign what they
@@ -16,16 +17,24 @@
 
 import '../patches/node-shim.js';
 import { createHash, randomBytes } from 'node:crypto';
-import { type GossipSub, type GossipsubOpts, gossipsub } from '@chainsafe/libp2p-gossipsub';
+import {
+  type GossipSub,
+  type GossipSubComponents,
+  type GossipsubOpts,
+  gossipsub,
+} from '@chainsafe/libp2p-gossipsub';
 import type { RPC } from '@chainsafe/libp2p-gossipsub/message';
-import type { Connection, PeerId as LibP2pPeerId, Libp2p, Stream } from '@libp2p/interface';
-import { peerIdFromPrivateKey } from '@libp2p/peer-id';
+import type {
+  Connection,
+  PeerId as LibP2pPeerId,
+  Startable,
+  Stream,
+  StreamHandler,
+} from '@libp2p/interface';
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import { decodePeerKey } from '../api/peer-key.js';
 import type { PeerId } from '../api/transport.js';
 import { type CompleteOptions, gossipProtocol } from '../api/transport-options.js';
-import { quietLogger } from '../patches/quiet-logger.js';
 import type { GossipCount } from './gossip-count.js';
 import {
   filterGossip,
@@ -74,6 +83,8 @@ const pubsubSettings = {
   seenTTL: seenMillis,
   pruneBackoff: pruneSecondsMax * 1000,
   graftFloodThreshold: 0,
+  // A new stream may open before the old one closes.
+  maxInboundStreams: 2,
   maxInboundDataLength: gossipFrameBytesMax,
   maxOutboundBufferSize: waitingBytesMax,
   maxTopicBytesPerPeer: 4096,
@@ -120,19 +131,8 @@ interface GossipPeer {
   reopenMillis: number;
 }
 
-/** Callbacks that gossipsub registers. This file calls them. */
-interface Callbacks {
-  incoming: ((stream: Stream, connection: Connection) => void) | null;
-  topology: {
-    onConnect?(peer: LibP2pPeerId, connection: Connection): void;
-    onDisconnect?(peer: LibP2pPeerId): void;
-  } | null;
-}
-
 /** The parts of @libp2p/gossipsub 17.1 that its types lack. */
 interface Inside {
-  start(): Promise<void>;
-  stop(): Promise<void>;
   handleReceivedRpc(from: LibP2pPeerId, rpc: RPC): Promise<void>;
   readonly status?: { readonly heartbeatTimeout?: NodeJS.Timeout };
 }
@@ -142,33 +142,41 @@ function topicOf(clusterName: string): string {
   return `quorate-${createHash('sha256').update(clusterName).digest('hex').slice(0, 16)}`;
 }
 
-/** Makes and starts the broadcast of a node that is not started yet. */
-export async function startGossipTopic(node: Libp2p, init: GossipTopicInit): Promise<GossipTopic> {
-  const topic = new GossipTopic(init);
-  await topic.start();
-  const accept = (stream: Stream, connection: Connection): void => topic.accept(stream, connection);
-  // A new stream may open before the old one closes.
-  await node.handle(gossipProtocol, accept, { maxInboundStreams: 2 });
-  return topic;
+/** The components of the node that the broadcast uses. */
+interface Components extends GossipSubComponents {
+  readonly pubsub: GossipSub;
 }
 
-export class GossipTopic {
+/** The two services of the broadcast, for the options of `createLibp2p`. */
+export function gossipServices(init: GossipTopicInit) {
+  const topic = topicOf(init.options.clusterName);
+  return {
+    pubsub: gossipsub({ ...pubsubSettings, allowedTopics: [topic] }),
+    gossip: (components: Components) => new GossipTopic(components, topic, init),
+  };
+}
+
+export class GossipTopic implements Startable {
   readonly #init: GossipTopicInit;
   readonly #topic: string;
   readonly #pubsub: GossipSub & Inside;
-  readonly #callbacks: Callbacks = { incoming: null, topology: null };
+  readonly #registrar: Components['registrar'];
+  /** Gossipsub's own handler of inbound streams; null: it has not started. */
+  #handler: StreamHandler | null = null;
   readonly #gossipPeers = new Map<PeerId, GossipPeer>();
   /** Inbound streams whose bytes wait inside libp2p until their connection is up. */
   readonly #waiting = new Map<Connection, Stream>();
   readonly #allowance = GossipAllowance.ofAll();
   /** Prefix of each publication; it counts up. */
   readonly #nonce = randomBytes(gossipNonceBytes);
-  #stopped = false;
+  #stopped = true;
 
-  constructor(init: GossipTopicInit) {
+  constructor({ pubsub, registrar }: Components, topic: string, init: GossipTopicInit) {
     this.#init = init;
-    this.#topic = topicOf(init.options.clusterName);
-    this.#pubsub = makePubsub(this.#topic, init.options, this.#callbacks);
+    this.#topic = topic;
+    this.#registrar = registrar;
+    this.#pubsub = pubsub as GossipSub & Inside;
+    this.#pubsub.protocols = [gossipProtocol];
     this.#pubsub.addEventListener('message', (event) => {
       if (!this.#stopped) init.published(event.detail.data.subarray(gossipNonceBytes));
     });
@@ -182,9 +190,27 @@ export class GossipTopic {
     };
   }
 
-  async start(): Promise<void> {
-    await this.#pubsub.start();
+  start(): void {
+    this.#stopped = false;
+  }
+
+  /** Puts the guard in front of gossipsub's handler, before the node accepts its first connection.
+   * libp2p's middleware cannot do this (docs/libp2p.md, trap 18). */
+  async afterStart(): Promise<void> {
+    const { handler, options } = this.#registrar.getHandler(gossipProtocol);
+    this.#handler = handler;
     this.#pubsub.subscribe(this.#topic);
+    const accept: StreamHandler = (stream, connection) => this.#accept(stream, connection);
+    await this.#registrar.handle(gossipProtocol, accept, { ...options, force: true });
+  }
+
+  /** Gossipsub forgets this timer when it stops. It would keep the process alive for a second. */
+  beforeStop(): void {
+    clearTimeout(this.#pubsub.status?.heartbeatTimeout);
+  }
+
+  stop(): void {
+    this.#stopped = true;
   }
 
   /** Broadcasts to all reachable servers. */
@@ -199,7 +225,7 @@ export class GossipTopic {
   }
 
   /** The other side opened its stream. */
-  accept(stream: Stream, connection: Connection): void {
+  #accept(stream: Stream, connection: Connection): void {
     const isUp = this.#init.isUp(connection);
     if (isUp === null) {
       stream.abort(new Error('there was no handshake on this connection'));
@@ -223,7 +249,7 @@ export class GossipTopic {
       event.stopImmediatePropagation();
       stream.abort(new Error(fault));
     });
-    this.#callbacks.incoming?.(stream, facade(connection, null));
+    this.#handler?.(stream, facade(connection, null));
   }
 
   /** A connection is up. */
@@ -235,7 +261,7 @@ export class GossipTopic {
     this.#open(gossipPeer);
     const waiting = this.#waiting.get(connection);
     this.#waiting.delete(connection);
-    if (waiting !== undefined) this.accept(waiting, connection);
+    if (waiting !== undefined) this.#accept(waiting, connection);
   }
 
   /** A connection has ended. */
@@ -251,7 +277,9 @@ export class GossipTopic {
       return;
     }
     this.#gossipPeers.delete(peer);
-    this.#callbacks.topology?.onDisconnect?.(gossipPeer.id);
+    for (const topology of this.#registrar.getTopologies(gossipProtocol)) {
+      topology.onDisconnect?.(gossipPeer.id);
+    }
   }
 
   /** Called at each tick of the transport. */
@@ -264,15 +292,6 @@ export class GossipTopic {
       gossipPeer.reopenMillis -= elapsedMillis;
       if (gossipPeer.reopenMillis <= 0) this.#open(gossipPeer);
     }
-  }
-
-  /** Call it after all connections are closed. */
-  async stop(): Promise<void> {
-    this.#stopped = true;
-    const heartbeat = this.#pubsub.status?.heartbeatTimeout;
-    await this.#pubsub.stop();
-    // Otherwise the next heartbeat keeps the process alive.
-    clearTimeout(heartbeat);
   }
 
   /** Opens the stream in the next turn, as in peer-connection.ts: a microtask of Yamux throws, and
@@ -309,7 +328,9 @@ export class GossipTopic {
       stream.abort(new Error('the connection ended'));
     } else {
       const counted = countingStream(stream, this.#init.count);
-      this.#callbacks.topology?.onConnect?.(gossipPeer.id, facade(connection, counted));
+      for (const topology of this.#registrar.getTopologies(gossipProtocol)) {
+        topology.onConnect?.(gossipPeer.id, facade(connection, counted));
+      }
     }
   }
 }
@@ -342,41 +363,4 @@ function facade(connection: Connection, stream: Stream | null): Connection {
     stream === null ? Promise.reject(new Error('it is opened elsewhere')) : Promise.resolve(stream);
   const { status, direction, remoteAddr, remotePeer } = connection;
   return { status, direction, remoteAddr, remotePeer, newStream } as unknown as Connection;
-}
-
-function makePubsub(
-  topic: string,
-  options: CompleteOptions,
-  callbacks: Callbacks,
-): GossipSub & Inside {
-  const privateKey = decodePeerKey(options.privateKey);
-  const registrar = {
-    handle: async (_protocol: string, incoming: Callbacks['incoming']) => {
-      callbacks.incoming = incoming;
-    },
-    unhandle: async () => {
-      callbacks.incoming = null;
-    },
-    register: async (_protocol: string, topology: Callbacks['topology']) => {
-      callbacks.topology = topology;
-      return gossipProtocol;
-    },
-    unregister: () => {
-      callbacks.topology = null;
-    },
-    getTopologies: () => [],
-  };
-  const noMember = { openConnection: () => Promise.reject(new Error('gossip dials nobody')) };
-  const components = {
-    privateKey,
-    peerId: peerIdFromPrivateKey(privateKey),
-    logger: quietLogger,
-    registrar,
-    connectionManager: noMember,
-    peerStore: {},
-  } as unknown as Parameters<ReturnType<typeof gossipsub>>[0];
-  const pubsub = gossipsub({ ...pubsubSettings, allowedTopics: [topic] })(components) as GossipSub &
-    Inside;
-  pubsub.protocols = [gossipProtocol];
-  return pubsub;
 }

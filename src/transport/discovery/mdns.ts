@@ -14,8 +14,8 @@ import { createHash } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { PeerInfo } from '@libp2p/interface';
-import { mdns } from '@libp2p/mdns';
+import type { PeerDiscovery, PeerInfo, Startable } from '@libp2p/interface';
+import { type MulticastDNSComponents, mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
@@ -25,7 +25,6 @@ import { addressesBeyondHost } from '../../wire/bytes/beyond-host.js';
 import { fromMultiaddr, toMultiaddr } from '../addresses/addresses.js';
 import type { PeerId } from '../api/transport.js';
 import type { CompleteOptions } from '../api/transport-options.js';
-import { quietLogger } from '../patches/quiet-logger.js';
 
 /** Times of additional queries, milliseconds after the start. The package queries at the start and
  * then every ten seconds by default, but a datagram is easily lost, and a server that finds nobody
@@ -52,9 +51,11 @@ export interface LocalDiscoveryInit {
   discovered(peer: PeerId, addresses: readonly string[]): void;
 }
 
-/** A running discovery. */
+/** What discovery adds to the options of `createLibp2p`. */
 export interface LocalDiscovery {
-  stop(): Promise<void>;
+  readonly service: (components: MulticastDNSComponents) => PeerDiscovery;
+  /** Chooses the addresses that the node announces. */
+  readonly announceFilter: (listening: Multiaddr[]) => Multiaddr[];
 }
 
 /** The service tag of a cluster name. */
@@ -63,45 +64,52 @@ export function serviceTag(clusterName: string): string {
   return `_quorate-${hash}._udp.local`;
 }
 
-/** Starts to send and answer queries. Never rejects: without multicast it warns once and finds
+/** Sends and answers queries while the node runs. Without multicast it warns once and finds
  * nothing. */
-export async function startDiscovery(init: LocalDiscoveryInit): Promise<LocalDiscovery> {
-  const { options, log } = init;
-  await warnWithoutMulticast(log);
-  const getAddresses = (): readonly Multiaddr[] =>
-    announced(init.addresses()).map((address) => address.encapsulate(`/p2p/${init.self}`));
-  const components = {
-    addressManager: { getAddresses },
-    logger: quietLogger,
-  } as unknown as Parameters<ReturnType<typeof mdns>>[0];
-  const tag = serviceTag(options.clusterName);
-  const service = mdns({
-    serviceTag: tag,
-    interval: options.mdnsIntervalMillis,
-    port: options.mdnsPort,
-  })(components);
-  const seen = new Sightings(init);
-  const running = service as unknown as RunningService;
-  await running.start();
-  // The package reports a peer within the same event, but without the address of the sender.
-  let sender: string | null = null;
-  running.mdns?.prependListener('response', (_packet, from) => {
-    sender = from.address;
-  });
-  service.addEventListener('peer', (event) => seen.saw(event.detail, sender));
-  const again = askAgain(init.clock, () => {
-    running.mdns?.query({ questions: [{ name: tag, type: 'PTR' }] });
-  });
+export function localDiscovery(init: LocalDiscoveryInit): LocalDiscovery {
   return {
-    stop: () => {
-      again.cancel();
-      return running.stop();
+    service: (components) => discoveryService(components, init),
+    announceFilter: (listening) => {
+      const own = announced(init.addresses());
+      // The transport knows its addresses only after it has read the port from this list.
+      return own.length > 0 ? own.map((one) => one.encapsulate(`/p2p/${init.self}`)) : listening;
     },
   };
 }
 
+function discoveryService(
+  components: MulticastDNSComponents,
+  init: LocalDiscoveryInit,
+): PeerDiscovery {
+  const { clusterName, mdnsIntervalMillis: interval, mdnsPort: port } = init.options;
+  const tag = serviceTag(clusterName);
+  const service = mdns({ serviceTag: tag, interval, port })(components);
+  const inside = service as unknown as Inside;
+  const seen = new Sightings(init);
+  let sender: string | null = null;
+  let again: Timer | null = null;
+  service.addEventListener('peer', (event) => {
+    // The node listens too, and would store every announced peer, without a limit.
+    event.stopImmediatePropagation();
+    seen.saw(event.detail, sender);
+  });
+  return Object.assign(service, {
+    beforeStart: () => warnWithoutMulticast(init.log),
+    afterStart: () => {
+      // The package reports a peer within the same event, but without the address of the sender.
+      inside.mdns?.prependListener('response', (_packet, from) => {
+        sender = from.address;
+      });
+      again = askAgain(init.clock, () => {
+        inside.mdns?.query({ questions: [{ name: tag, type: 'PTR' }] });
+      });
+    },
+    beforeStop: () => again?.cancel(),
+  } satisfies Partial<Startable>);
+}
+
 /** Internals of the package's service. */
-interface RunningService {
+interface Inside {
   /** The socket, while it runs. */
   readonly mdns?: {
     query(packet: { questions: readonly { readonly name: string; readonly type: 'PTR' }[] }): void;
@@ -110,8 +118,6 @@ interface RunningService {
       hear: (packet: unknown, from: { readonly address: string }) => void,
     ): void;
   };
-  start(): Promise<void>;
-  stop(): Promise<void>;
 }
 
 /** Calls `ask` a few times soon after the start, unless cancelled. */

@@ -1,10 +1,11 @@
 /**
- * Builds the libp2p node of a server: TCP, Noise, Yamux, identify and ping, with explicit limits
- * and time-outs (docs/libp2p.md, traps 3, 5, 6 and 12). Some features of libp2p are off, because
- * this transport has its own: the connection monitor (liveness.ts), reconnecting (dialler.ts), and
- * limits for each host (inbound-gate.ts).
+ * Builds the libp2p node of a server: TCP, Noise, Yamux, gossipsub, mDNS, identify and ping, with
+ * explicit limits and time-outs (docs/libp2p.md, traps 3, 5, 6 and 12). Some features of libp2p are
+ * off, because this transport has its own: the connection monitor (liveness.ts), reconnecting
+ * (dialler.ts), and limits for each host (inbound-gate.ts).
  *
- * identify and ping only answer, so that other libp2p tools can inspect a server.
+ * identify and ping only answer, so that other libp2p tools can inspect a server. If identify
+ * asked too, libp2p would hand peers to gossipsub before their handshake.
  */
 
 import '../patches/node-shim.js';
@@ -20,6 +21,12 @@ import { toMultiaddr } from '../addresses/addresses.js';
 import { decodePeerKey } from '../api/peer-key.js';
 import { type CompleteOptions, socketBytesMax } from '../api/transport-options.js';
 import type { ClientAcceptor } from '../clients/client-acceptor.js';
+import {
+  type GossipTopic,
+  type GossipTopicInit,
+  gossipServices,
+} from '../discovery/gossip-topic.js';
+import type { LocalDiscovery } from '../discovery/mdns.js';
 import { spareLengthErrors } from '../patches/length-decoder.js';
 import { assertMuxerCanBeBounded, yamuxInit } from '../patches/muxer-bounds.js';
 import { quietLogger } from '../patches/quiet-logger.js';
@@ -47,6 +54,9 @@ export interface ServerNodeParts extends Pick<InboundGate, 'gater'> {
   /** Called for a dialler that does not have the secret. */
   readonly unknownPeer: InboundGate['unknownPeerOn'];
   readonly log: Log;
+  readonly gossip: GossipTopicInit;
+  /** Null: mDNS is off. */
+  readonly discovery: LocalDiscovery | null;
 }
 
 /** Internals of libp2p 3 (pinned). If they are missing, nothing changes. */
@@ -65,8 +75,8 @@ interface Inside {
 export async function createServerNode(
   options: CompleteOptions,
   host: string,
-  { acceptor, gater, unknownPeer, log }: ServerNodeParts,
-): Promise<Libp2p> {
+  { acceptor, gater, unknownPeer, log, gossip, discovery }: ServerNodeParts,
+): Promise<Libp2p<{ gossip: GossipTopic }>> {
   const { handshakeMillisMax, stopMillisMax } = options;
   assertMuxerCanBeBounded();
   spareLengthErrors();
@@ -79,7 +89,11 @@ export async function createServerNode(
   return createLibp2p({
     start: false,
     privateKey: decodePeerKey(options.privateKey),
-    addresses: { listen: [toMultiaddr(host, options.port).toString()] },
+    addresses: {
+      listen: [toMultiaddr(host, options.port).toString()],
+      ...(discovery !== null && { announceFilter: discovery.announceFilter }),
+    },
+    peerDiscovery: discovery === null ? [] : [discovery.service],
     transports: [
       sharePort(
         tcp({
@@ -99,6 +113,7 @@ export async function createServerNode(
     services: {
       identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 1 }),
       ping: ping({ maxInboundStreams: 1 }),
+      ...gossipServices(gossip),
     },
     connectionGater: gater,
     connectionMonitor: { enabled: false },

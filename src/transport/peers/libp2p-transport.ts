@@ -50,7 +50,7 @@ import { ClientStreams } from '../clients/client-streams.js';
 import type { HttpHandler } from '../clients/http-access.js';
 import type { ZooKeeperService } from '../clients/zookeeper-access.js';
 import { GossipCount } from '../discovery/gossip-count.js';
-import type { GossipTopic } from '../discovery/gossip-topic.js';
+import type { GossipTopic, GossipTopicInit } from '../discovery/gossip-topic.js';
 import type { LocalDiscovery } from '../discovery/mdns.js';
 import { InboundGate } from '../gate/inbound-gate.js';
 import { createServerNode, stopServerNode } from '../gate/libp2p-node.js';
@@ -110,7 +110,6 @@ class LibP2pTransport implements MeasuredTransport {
   readonly #run: OwnRun;
   #handlers: TransportHandlers | null = null;
   #node: Libp2p | null = null;
-  #discovery: LocalDiscovery | null = null;
   #gossip: GossipTopic | null = null;
   readonly #gossipCount = new GossipCount();
   readonly #queues: ChannelUsage;
@@ -190,7 +189,8 @@ class LibP2pTransport implements MeasuredTransport {
     const numericHost = hosts.find((each) => !isLoopbackHost(each)) ?? (hosts[0] as string);
     const { gater, unknownPeerOn: unknownPeer } = this.#gate;
     const parts = { acceptor: this.#acceptor, gater, unknownPeer, log: this.#log };
-    const node = await createServerNode(this.#options, numericHost, parts);
+    const services = { gossip: this.#gossipInit(), discovery: await this.#discovery() };
+    const node = await createServerNode(this.#options, numericHost, { ...parts, ...services });
     this.#node = node;
     node.addEventListener('connection:open', (event) => this.#onOpen(event.detail));
     node.addEventListener('connection:close', (event) => this.#onClose(event.detail));
@@ -199,15 +199,13 @@ class LibP2pTransport implements MeasuredTransport {
         this.#onPeerStream(channel, stream, connection);
       await node.handle(channelProtocols[channel], accept, { maxInboundStreams: 1 });
     }
-    this.#gossip = await this.#startGossip(node);
+    this.#gossip = node.services.gossip;
     try {
       await node.start();
     } catch (error) {
       this.#node = null;
-      await this.#gossip.stop();
       throw listenFault(error, host, port);
     }
-    for (const address of this.#options.httpListen) await this.#acceptor.listen(address);
     const listening = node.getMultiaddrs().map(fromMultiaddr)[0] ?? '';
     const actualPort = Number(listening.slice(listening.lastIndexOf(':') + 1));
     this.#addresses = new OwnAddresses({
@@ -218,12 +216,12 @@ class LibP2pTransport implements MeasuredTransport {
       monotonicMillis: () => this.#clock.monotonicMillis(),
     });
     await this.#addresses.findRoutes();
+    for (const address of this.#options.httpListen) await this.#acceptor.listen(address);
     if (!isLoopbackHost(host) && isLoopbackHost(numericHost)) {
       this.#warnIfHidden(`"${host}" means ${numericHost} on this machine`);
     }
     this.#tickedAtMillis = this.#clock.monotonicMillis();
     this.#armTick();
-    if (this.#options.mdns) await this.#startDiscovery();
   }
 
   addresses(): readonly string[] {
@@ -307,7 +305,6 @@ class LibP2pTransport implements MeasuredTransport {
     this.#dialler.stop();
     const node = this.#node;
     if (node === null) return;
-    await this.#discovery?.stop();
     await this.#drain();
     this.#acceptor.close();
     this.#clients.close();
@@ -327,7 +324,6 @@ class LibP2pTransport implements MeasuredTransport {
     late.cancel();
     // Connections to the further ports did not delay the listener.
     this.#acceptor.cut();
-    await this.#gossip?.stop();
   }
 
   /** Waits until every queue is empty, at most `stopMillisMax`. */
@@ -531,22 +527,21 @@ class LibP2pTransport implements MeasuredTransport {
     return this.#seconds.get(second) ?? links?.connections.findLast((one) => one.awaitsBulk);
   }
 
-  async #startGossip(node: Libp2p): Promise<GossipTopic> {
-    // Loaded on demand: client programs do not need it.
-    const { startGossipTopic } = await import('../discovery/gossip-topic.js');
-    return startGossipTopic(node, {
+  #gossipInit(): GossipTopicInit {
+    return {
       options: this.#options,
       isUp: (connection) => this.#connections.get(connection)?.isUp ?? null,
       published: (bytes) => this.#handlers?.published(bytes),
       clock: this.#clock,
       count: this.#gossipCount,
-    });
+    };
   }
 
-  async #startDiscovery(): Promise<void> {
+  async #discovery(): Promise<LocalDiscovery | null> {
+    if (!this.#options.mdns) return null;
     // Loaded on demand: a server without mDNS neither loads its code nor opens its socket.
-    const { startDiscovery } = await import('../discovery/mdns.js');
-    this.#discovery = await startDiscovery({
+    const { localDiscovery } = await import('../discovery/mdns.js');
+    return localDiscovery({
       options: this.#options,
       clock: this.#clock,
       log: this.#log,
