@@ -57,8 +57,6 @@ export function partOf(url: string, functionName: string): string {
   if (inPackage !== undefined) {
     return packages.find(([pattern]) => pattern.test(inPackage))?.[1] ?? 'libp2p, other';
   }
-  // It does the work of both, in one go.
-  if (/transport\/patches\/fast-path\./.test(url)) return 'fast path: frames of Yamux and Noise';
   return /(?:dist|src|test)\/(\w+)(?:\/|\.)/.exec(url)?.[1] ?? 'other';
 }
 

@@ -14,8 +14,8 @@ import { startServer } from './hostile-world.js';
 const patched: readonly (readonly [name: string, version: string, patches: string])[] = [
   ['libp2p', '3.3.11', 'gate/libp2p-node'],
   ['@libp2p/tcp', '11.0.28', 'patches/cork, patches/shared-port'],
-  ['@libp2p/utils', '7.4.1', 'gate/private-network, gate/negotiation-guard, patches/fast-path'],
-  ['@libp2p/noise', '17.0.3', 'patches/length-decoder, patches/fast-path'],
+  ['@libp2p/utils', '7.4.1', 'gate/private-network, gate/negotiation-guard'],
+  ['@libp2p/noise', '17.0.3', 'patches/length-decoder'],
   ['@libp2p/yamux', '8.0.3', 'patches/muxer-bounds, patches/window-updates'],
   ['@libp2p/mdns', '12.0.32', 'discovery/mdns'],
   ['@chainsafe/libp2p-gossipsub', '17.1.1', 'discovery/gossip-topic'],

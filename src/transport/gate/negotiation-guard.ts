@@ -26,7 +26,6 @@ import type {
 } from '@libp2p/interface';
 import type { Uint8ArrayList } from 'uint8arraylist';
 import { secretFaults } from '../api/dial-fault.js';
-import { FastPath } from '../patches/fast-path.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { NegotiationReader, opensAgreement } from '../patches/negotiation-reader.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
@@ -137,9 +136,8 @@ export class NegotiationGuard {
       factory.createStreamMuxer = (connection) => {
         const muxer = createStreamMuxer(connection);
         const violated = (fault: Error): void => this.#end(connection, muxer, fault);
-        const way = FastPath.of(muxer, connection);
-        guardInbound(muxer, () => components.registrar.getProtocols(), { violated, way });
-        guardOutbound(muxer, { violated, way });
+        guardInbound(muxer, () => components.registrar.getProtocols(), violated);
+        guardOutbound(muxer, violated);
         boundMuxer(muxer, connection, violated);
         return muxer;
       };
@@ -162,17 +160,11 @@ export class NegotiationGuard {
   }
 }
 
-/** What is applied to every stream. */
-interface StreamCare {
-  readonly violated: (fault: Error) => void;
-  readonly way: FastPath | null;
-}
-
 /** Guards streams that the other side opens, before libp2p's own listener gets them. */
 function guardInbound(
   muxer: StreamMuxer,
   accepted: () => readonly string[],
-  { violated, way }: StreamCare,
+  violated: (fault: Error) => void,
 ): void {
   const count = streamCounter(violated);
   const dispatch = muxer.dispatchEvent;
@@ -182,21 +174,19 @@ function guardInbound(
       count(stream);
       guard(stream, accepted(), violated);
       holdWindowUpdates(stream);
-      way?.shorten(stream);
     }
     return dispatch.call(muxer, event);
   };
 }
 
 /** Guards our streams. Nothing arrives on them in the turn in which they are created. */
-function guardOutbound(muxer: StreamMuxer, { violated, way }: StreamCare): void {
+function guardOutbound(muxer: StreamMuxer, violated: (fault: Error) => void): void {
   const createStream = muxer.createStream;
   muxer.createStream = async (options) => {
     const stream = await createStream.call(muxer, options);
     // The transport asks for one protocol at a time, which libp2p then puts here.
     if (options?.protocol !== undefined) guard(stream, [options.protocol], violated);
     holdWindowUpdates(stream);
-    way?.shorten(stream);
     return stream;
   };
 }

@@ -30,7 +30,6 @@ import {
   tickMillis,
   youngerChannels,
 } from '../api/transport-options.js';
-import { hear } from '../patches/fast-path.js';
 import { FrameReader, frameKind, frameOf } from '../streams/framing.js';
 import { Liveness } from '../streams/liveness.js';
 import { type ChannelWriters, channelWriters } from '../streams/send-queues.js';
@@ -431,7 +430,7 @@ export class PeerConnection implements Claimant {
       },
     });
     this.#readers.set(reader, channel);
-    hear(stream, (data) => {
+    stream.addEventListener('message', ({ data }) => {
       if (this.#ended) return;
       this.#livenessOf(channel).heard();
       const fault = reader.read(data);
