@@ -197,7 +197,7 @@ test('a lost answer costs a second, not an interval', async () => {
   assert.is(clock.waiting, 0, 'questions that would be asked after the end');
 });
 
-test('a server is found where its announcement came from, and libp2p does not store it', async () => {
+test('a server is found where its announcement came from, and is not stored', async () => {
   const announced = '203.0.113.5:4001';
   const found = new Map<string, readonly string[]>();
   const done: (() => void)[] = [];
