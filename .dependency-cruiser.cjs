@@ -194,13 +194,14 @@ const table = [
     files: ['(?!client/|cli/|index\\.ts)'],
     node: ['[a-z0-9_/]+'],
     // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
-    // peculiar: docs/adr/0076. opentelemetry: docs/adr/0093.
+    // peculiar: docs/adr/0076. opentelemetry: docs/adr/0093. valibot: docs/adr/0130.
     packages: [
       '@opentelemetry/[^/]+',
       '@peculiar/asn1-[^/]+',
       'pino',
       'pino-pretty',
       'yaml',
+      'valibot',
       'it-pipe',
       'sorted-btree',
     ],

@@ -199,8 +199,9 @@ dist/.built: src/generated/descriptors.ts tsconfig.json bin/build.js bin/real-ti
 	@echo "building"
 	@node bin/build.js
 
-fix: install ## Format the code and apply the linter's fixes; no other target changes files
+fix: install ## Format the code, fix lint, update the tables of settings; nothing else changes files
 	@$(BIN)/biome check --write
+	@FIX=1 $(NODE_TS) test/server/settings.test.ts
 
 bench: build ## Measure, for 15 minutes; ONLY=appends,reads,failover,queue,storage,keys
 	@exec $(NODE_TS) test/bench/bench.ts

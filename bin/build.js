@@ -29,6 +29,7 @@ const bundles = await Promise.all([bundleModules(), bundleCommonJs()]);
 const outputs = Object.assign({}, ...bundles.map(({ metafile }) => metafile.outputs));
 fs.rmSync(`${program}/types`, { recursive: true, force: true });
 copyTypes('index.d.ts');
+await commentSettings();
 copyTypesForRequire();
 const lists = listPackages({ ...outputs, ...page });
 leaveOutOldFiles([...Object.keys(outputs), ...lists]);
@@ -141,6 +142,18 @@ function copyTypes(path) {
   for (const [, imported] of text.matchAll(/(?:from |import\()'(\.[^']+)\.js'/g)) {
     copyTypes(join(dirname(path), `${imported}.d.ts`));
   }
+}
+
+/** Turns the descriptions of the settings into doc comments, which editors show. */
+async function commentSettings() {
+  const { settings, withoutLinks } = await import(pathToFileURL('dist/server/settings.js'));
+  const path = `${program}/types/server/settings.d.ts`;
+  const text = fs.readFileSync(path, 'utf8').replace(/\b(\w+): Setting</g, (declaration, name) => {
+    const { help, details, byDefault = 'none' } = settings[name];
+    const comment = `${[help, details].filter(Boolean).join('. ')}. @default ${byDefault}`;
+    return `/** ${withoutLinks(comment)} */ ${declaration}`;
+  });
+  fs.writeFileSync(path, text);
 }
 
 /** With `"module": "node16"`, CommonJS files can only import declarations that are CommonJS too. */

@@ -59,6 +59,16 @@ export function parseSize(text: string, unitBytes = 1): number | null {
   return rounded((Number(count) * (ending === 'b' ? 1000 : 1024) ** power) / unitBytes);
 }
 
+/** A size in its largest whole unit: `4MiB`, `10GB`, `100B`. */
+export function formatSize(bytes: number): string {
+  for (let power = sizePrefixes.length; power > 0 && bytes > 0; power--) {
+    const prefix = sizePrefixes.charAt(power - 1).toUpperCase();
+    if (bytes % 1024 ** power === 0) return `${bytes / 1024 ** power}${prefix}iB`;
+    if (bytes % 1000 ** power === 0) return `${bytes / 1000 ** power}${prefix}B`;
+  }
+  return bytes === 0 ? '0' : `${bytes}B`;
+}
+
 /** A small amount must not become 0, which often means "never" or "no limit". */
 function rounded(amount: number): number | null {
   const whole = Math.round(amount);

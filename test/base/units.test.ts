@@ -4,7 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { formatDuration, mebibyte, parseDuration, parseSize } from '../../src/base/units.js';
+import {
+  formatDuration,
+  formatSize,
+  mebibyte,
+  parseDuration,
+  parseSize,
+} from '../../src/base/units.js';
 
 test('a duration has a unit, unless the caller knows one', () => {
   const rows: readonly (readonly [string, number | null])[] = [
@@ -46,6 +52,12 @@ test('a size is binary or decimal, and never a guess', () => {
   for (const [text, bytes] of rows) assert.is(parseSize(text), bytes, text);
   const inMebibytes = ['64', '2GiB', '1KiB'].map((text) => parseSize(text, mebibyte));
   assert.equal(inMebibytes, [64, 2048, null]);
+});
+
+test('a size is written in its largest whole unit', () => {
+  for (const text of ['0', '100B', '1KiB', '1536KiB', '4MB', '4MiB', '10GB', '1000TB']) {
+    assert.is(formatSize(parseSize(text) ?? -1), text);
+  }
 });
 
 test.run();

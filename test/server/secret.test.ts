@@ -8,14 +8,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import {
-  type RawConfig,
-  readConfig,
-  type ServerConfig,
-  settingName,
-} from '../../src/server/config.js';
+import { type RawConfig, readConfig, type ServerConfig } from '../../src/server/config.js';
 import { exposureWarning } from '../../src/server/process/exposure.js';
 import { readSecretFile, secretIds, writeNewSecret } from '../../src/server/secret-file.js';
+import { settingName } from '../../src/server/settings.js';
 import { root, testWith } from '../requirements.js';
 
 const key = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;

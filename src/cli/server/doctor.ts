@@ -5,25 +5,30 @@
 
 import type { Command } from 'commander';
 import { splitTargets } from '../../client/default-targets.js';
+import { settings } from '../../server/settings.js';
 import { examples, readName } from '../base/arguments.js';
 import { checkedTargets, type GlobalOptions, print, printJson } from '../base/context.js';
 import { CommandError } from '../base/faults.js';
 import { folded } from '../text/folded.js';
 import { printable } from '../text/printable.js';
-import { givenFlags } from './start.js';
+import { givenFlags, optionOf } from './start.js';
+
+/** The settings that matter most to the checks. Others can come from the file or from variables. */
+const flags = [
+  'listen',
+  'peers',
+  'data',
+  'stateBytesMax',
+  'memoryBytesMax',
+  'open',
+  'mdns',
+] as const;
 
 /** Adds the command. */
 export function addDoctor(program: Command): void {
-  program
+  const doctor = program
     .command('doctor')
     .description('check this machine and the cluster for problems')
-    .option('-a, --listen <host:port>', 'address of the server on this machine', readName)
-    .option('-p, --peers <host:port,...>', 'addresses of the other servers', readName)
-    .option('--data <dir>', 'data folder', readName)
-    .option('--state-bytes-max <size>', 'limit of stored data', readName)
-    .option('--memory-bytes-max <size>', 'memory of the server', readName)
-    .option('--open', 'other machines may connect without a secret')
-    .option('--no-mdns', 'servers do not search the local network')
     .option('--config <file>', 'YAML file with settings of the server', readName)
     .addHelpText(
       'after',
@@ -47,4 +52,8 @@ export function addDoctor(program: Command): void {
       if (problems > 0)
         throw new CommandError(`found ${problems} problem${problems > 1 ? 's' : ''}`);
     });
+  for (const name of flags) {
+    const option = optionOf(name, settings[name]);
+    doctor.addOption(option.required ? option.argParser(readName) : option);
+  }
 }

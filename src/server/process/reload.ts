@@ -6,7 +6,8 @@
 
 import type { Log } from '../../base/log.js';
 import { NetworkSecret } from '../../transport/gate/network-secret.js';
-import { type ConfigResult, type ServerConfig, settingName } from '../config.js';
+import type { ConfigResult, ServerConfig } from '../config.js';
+import { settingName } from '../settings.js';
 
 /** Applies a setting, for each that can change. If a function throws or rejects, the old value is
  * kept. */
