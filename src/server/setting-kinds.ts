@@ -174,8 +174,9 @@ function address(defaults: Parameters<typeof parseTypedAddress>[1]) {
   });
 }
 
-/** An address to listen on. @param port the default */
-export function listener(port: number): SettingKind<Address> {
+/** An address to listen on. Its type is part of `ServerConfig`, and `Address` is not public.
+ * @param port the default */
+export function listener(port: number): SettingKind<Readonly<{ host: string; port: number }>> {
   const noTls = 'https:// does not turn TLS on: write host:port, and see tls and cert-file';
   const schema = v.pipe(
     anyText,
