@@ -137,16 +137,16 @@ const commaSeparated = v.pipe(
 
 /** A list, or text with commas. @param plural names the items in an error about their number */
 export function listOf(
-  { placeholder, schema }: SettingKind<string>,
+  item: SettingKind<string>,
   most = Number.POSITIVE_INFINITY,
   plural = 'values',
 ): SettingKind<readonly string[]> {
   return {
-    placeholder: `${placeholder},...`,
+    placeholder: `${item.placeholder},...`,
     schema: v.pipe(
       commaSeparated,
       v.maxLength(most, ({ received }) => `${received} ${plural}, at most ${most}`),
-      v.array(schema),
+      v.array(item.schema),
     ),
   };
 }
