@@ -41,7 +41,8 @@ const unfound = ['unknown', 'undetermined'];
  * `packages`: names in node_modules. All are parts of regular expressions.
  */
 const table = [
-  { name: 'base', from: 'base/', files: [] },
+  // valibot, here and in client: it has no dependencies, clock or I/O. docs/adr/0130.
+  { name: 'base', from: 'base/', files: [], packages: ['valibot'] },
   { name: 'raft', from: 'raft/', files: ['base/'] },
   // sorted-btree: an ordered map without dependencies, a clock or I/O.
   {
@@ -187,6 +188,7 @@ const table = [
     name: 'client',
     from: 'client/',
     files: ['base/', 'wire/', commands, 'transport/'],
+    packages: ['valibot'],
   },
   {
     name: 'server',

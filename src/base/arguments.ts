@@ -1,12 +1,13 @@
 /**
  * Checks the options and other arguments that a program passes to the library, each by a
- * description of its kind. Plain JavaScript programs may pass anything. A wrong argument is refused
- * with BAD_REQUEST and one line that contains its name, what it must be, and what it is.
+ * schema of valibot. Plain JavaScript programs may pass anything. A wrong argument is rejected with
+ * BAD_REQUEST and one line that contains its name, what it must be, and what it is.
  *
  * Invariant: every value is read only once, and exactly the checked value is used. So an object
  * that changes meanwhile, or returns something else each time, cannot bypass a check.
  */
 
+import * as v from 'valibot';
 import { QuorateError } from './errors.js';
 import { nearName } from './near-name.js';
 import { oneLine } from './one-line.js';
@@ -17,13 +18,10 @@ const shownBytesMax = 60;
 /** The name of the options object as a whole. Errors name a single option without it. */
 const optionsName = 'options';
 
-/** How to check and convert a value. */
-interface Reading<Out> {
+/** Checks and converts a value. */
+interface Reading<Out> extends v.GenericSchema<unknown, Out> {
   /** The expected value, in the words of error messages: `a whole number from 1 on`. */
   readonly wants: string;
-  /** Returns the converted value; undefined: the value is of another kind. May throw a more
-   * specific error (`wrong`). */
-  readonly read: (value: unknown) => Out | undefined;
   /** The allowed words, for a kind that has such a list. */
   readonly words?: readonly string[];
   /** A hint for errors about an object of another kind. */
@@ -74,94 +72,120 @@ export interface OptionsReader<In, Out> {
   readonly fields: ReadonlyMap<string, Reading<unknown>>;
 }
 
-/** An error and the path of the argument that it concerns: `do[0].lease`. */
-interface Fault {
-  readonly path: string;
-  readonly text: string;
-}
+/** What is wrong, and where in an argument. */
+type Issue = Pick<v.GenericIssue, 'message' | 'path'>;
 
 /** Reports wrong arguments. */
 class ArgumentError extends QuorateError {
-  readonly #faults: readonly Fault[];
+  readonly #issues: readonly Issue[];
 
-  constructor(faults: readonly Fault[]) {
-    const lines = faults.map(({ path, text }) => {
-      if (path === '') return text;
-      return /^(?:must|has|is|cannot) /.test(text) ? `${path} ${text}` : `${path}: ${text}`;
-    });
-    super('BAD_REQUEST', lines.join('; '));
-    this.#faults = faults;
+  constructor(issues: readonly Issue[]) {
+    super('BAD_REQUEST', [...new Set(issues.map(lineOf))].join('; '));
+    this.#issues = issues;
   }
 
-  /** Converts an error in a part of an argument into one that contains the part's name. */
-  static in(part: string, error: unknown): QuorateError {
-    if (error instanceof ArgumentError && part !== optionsName) {
-      return new ArgumentError(error.#within(part));
-    }
-    if (error instanceof QuorateError) return error;
-    return new ArgumentError([{ path: part, text: `cannot be read: ${messageOf(error)}` }]);
-  }
-
-  /** Combines the errors in all parts of an object. */
-  static all(errors: readonly QuorateError[]): QuorateError {
-    const other = errors.find((error) => !(error instanceof ArgumentError));
-    return other ?? new ArgumentError((errors as ArgumentError[]).flatMap((each) => each.#faults));
-  }
-
-  #within(part: string): readonly Fault[] {
-    return this.#faults.map(({ path, text }) => {
-      const isJoined = part === '' || path === '' || path.startsWith('[');
-      return { path: isJoined ? part + path : `${part}.${path}`, text };
-    });
+  /** The issues in what a check has thrown. Throws the library's other errors again. */
+  static issuesOf(error: unknown): readonly Issue[] {
+    if (error instanceof ArgumentError) return error.#issues;
+    if (error instanceof QuorateError) throw error;
+    return [{ message: `cannot be read: ${messageOf(error)}` }];
   }
 }
 
-/** Creates an error for the value that is being read, or for the part at `path`. The value's name
- * is put in front of a text that begins with `must`, `has`, `is` or `cannot`. */
-export function wrong(text: string, path = ''): QuorateError {
-  return new ArgumentError([{ path, text }]);
+/** Puts the path, such as `do[0].lease`, in front of a message. */
+function lineOf({ message, path }: Issue): string {
+  const parts = (path ?? []).map(({ key }) => (typeof key === 'number' ? `[${key}]` : `.${key}`));
+  const name = parts.join('').replace(/^\./, '');
+  const isPredicate = /^(?:must|has|is|cannot) /.test(message);
+  const shown = name.replace(`${optionsName}.`, '');
+  if (isPredicate) return `${shown} ${message}`.trimStart();
+  return name === '' || name === optionsName ? message : `${shown}: ${message}`;
 }
 
-/** Checks and converts a value. @param name its name or position in its parent */
+/** Puts the name of a part in front of the paths of its issues. */
+function within(key: string, issues: readonly Issue[]): readonly Issue[] {
+  if (key === '') return issues;
+  const part = { type: 'unknown', origin: 'value', input: null, key, value: null } as const;
+  return issues.map(({ message, path }) => ({ message, path: [part, ...(path ?? [])] }));
+}
+
+/** Creates an error for the value that is being read, or for its part `name`. The value's name
+ * is put in front of a message that begins with `must`, `has`, `is` or `cannot`. */
+export function wrong(message: string, name = ''): QuorateError {
+  return new ArgumentError(within(name, [{ message }]));
+}
+
+/** Checks and converts a value. @param name its name in its parent */
 export function take<Out>(kind: Reading<Out>, value: unknown, name: string): Out {
-  let settled: Out | undefined;
-  try {
-    settled = kind.read(value);
-  } catch (error) {
-    throw ArgumentError.in(name, error);
-  }
-  if (settled !== undefined) return settled;
-  const { wants, hint } = kind;
-  const help = hint === undefined || value === null || typeof value !== 'object' ? '' : `: ${hint}`;
-  throw wrong(`must be ${wants}, not ${described(value)}${help}`, name);
+  const { success, output, issues } = v.safeParse(kind, value);
+  if (success) return output;
+  throw new ArgumentError(within(name, issues));
+}
+
+/** In place of valibot's own messages, which `kind` replaces. */
+const noMessage = { message: '' };
+
+/** Whether an issue says more than that the value is of another kind. A part that is of another
+ * kind does, because it has a path. */
+function isSpecific({ message, path, expected }: v.GenericIssue): boolean {
+  return message !== '' && (path !== undefined || !message.startsWith(`must be ${expected},`));
+}
+
+/**
+ * Makes a kind from a schema. If the schema rejects a value, the error says that it must be
+ * `wants`, unless the schema has a more specific message. Its functions may throw one (`wrong`).
+ * @param hint for errors about an object of another kind
+ */
+export function kind<In, Out = In>(
+  wants: string,
+  schema: v.GenericSchema<unknown, Out>,
+  hint?: string,
+): Kind<In, Out> {
+  const check = v.rawTransform<unknown, Out>(({ dataset: { value }, addIssue, NEVER }) => {
+    let issues: readonly Issue[];
+    try {
+      const read = v.safeParse(schema, value, noMessage);
+      if (read.success) return read.output;
+      // A union has the issues of its alternatives inside its own.
+      issues = read.issues.flatMap((issue) => issue.issues ?? [issue]).filter(isSpecific);
+    } catch (error) {
+      issues = ArgumentError.issuesOf(error);
+    }
+    // With `received`, valibot does not look at the value again, which could throw.
+    for (const { message, path } of issues) addIssue({ message, path, received: '' });
+    if (issues.length > 0) return NEVER;
+    const help =
+      hint !== undefined && value !== null && typeof value === 'object' ? `: ${hint}` : '';
+    addIssue({ message: `must be ${wants}, not ${described(value)}${help}`, expected: wants });
+    return NEVER;
+  });
+  return { ...v.pipe(v.unknown(), check), wants, hint };
+}
+
+/** A kind whose values are converted further. @param convert may throw an error (`wrong`) */
+export function converted<In, Read, Out>(
+  from: Kind<In, Read>,
+  convert: (read: Read) => Out,
+): Kind<In, Out> {
+  return kind(from.wants, v.pipe(from, v.transform(convert)), from.hint);
 }
 
 /** A list with `least` to `most` values of a kind. */
 export function listOf<In, Out>(
-  kind: Kind<In, Out>,
+  item: Kind<In, Out>,
   least = 0,
   most = Number.POSITIVE_INFINITY,
 ): Kind<readonly In[], Out[]> {
-  return {
-    wants: 'an array',
-    read: (list) => {
-      if (!Array.isArray(list)) return undefined;
-      const settled: Out[] = [];
-      const { length } = list;
-      if (length < least) throw wrong(`must have a length of at least ${least}, not ${length}`);
-      if (length > most) throw wrong(`must have a length of at most ${most}, not ${length}`);
-      for (let at = 0; at < length; at++) {
-        const value: unknown = list[at];
-        // The name is only created for an error: a batch has many values.
-        try {
-          settled.push(take(kind, value, ''));
-        } catch (error) {
-          throw ArgumentError.in(`[${at}]`, error);
-        }
-      }
-      return settled;
-    },
-  };
+  const list = v.pipe(
+    v.array(item),
+    v.minLength(
+      least,
+      ({ received }) => `must have a length of at least ${least}, not ${received}`,
+    ),
+    v.maxLength(most, ({ received }) => `must have a length of at most ${most}, not ${received}`),
+  );
+  // Only the first wrong value is reported: a batch has many.
+  return kind('an array', v.config(list, { abortEarly: true }));
 }
 
 /** A value of one of two kinds. */
@@ -170,57 +194,48 @@ export function either<In, Out, OtherIn, OtherOut>(
   other: Kind<OtherIn, OtherOut>,
 ): Kind<In | OtherIn, Out | OtherOut> {
   return {
-    wants: `${one.wants}, or ${other.wants}`,
+    ...kind(`${one.wants}, or ${other.wants}`, v.union([one, other])),
     words: [...(one.words ?? []), ...(other.words ?? [])],
-    read: (value) => {
-      const settled = one.read(value);
-      return settled === undefined ? other.read(value) : settled;
-    },
   };
 }
 
 /** Null, or a value of a kind. */
-export function orNull<In, Out>(kind: Kind<In, Out>): Kind<In | null, Out | null> {
-  return {
-    wants: `${kind.wants}, or null`,
-    hint: kind.hint,
-    read: (value) => (value === null ? null : kind.read(value)),
-  };
+export function orNull<In, Out>(other: Kind<In, Out>): Kind<In | null, Out | null> {
+  return kind(`${other.wants}, or null`, v.nullable(other), other.hint);
 }
 
 /** One of these words. */
 export function oneOf<const Word extends string>(words: readonly Word[]): Kind<Word> {
-  return {
-    wants: `one of ${words.map((word) => `'${word}'`).join(', ')}`,
-    read: (value) => words.find((word) => word === value),
-    words,
-  };
+  const wants = `one of ${words.map((word) => `'${word}'`).join(', ')}`;
+  return { ...kind(wants, v.picklist(words)), words };
 }
 
 /** A whole number. */
 export function wholeFrom(least: number, most: number = Number.MAX_SAFE_INTEGER): Kind<number> {
-  const isOpen = most === Number.MAX_SAFE_INTEGER;
-  return {
-    wants: `a whole number from ${least} ${isOpen ? 'on' : `to ${most}`}`,
-    read: (value) => {
-      if (typeof value !== 'number' || !Number.isSafeInteger(value)) return undefined;
-      // `+ 0` converts −0 to 0.
-      return value >= least && value <= most ? value + 0 : undefined;
-    },
-  };
+  const end = most === Number.MAX_SAFE_INTEGER ? 'on' : `to ${most}`;
+  const noNegativeZero = v.transform((number: number) => number + 0);
+  return kind(
+    `a whole number from ${least} ${end}`,
+    v.pipe(v.number(), v.safeInteger(), v.minValue(least), v.maxValue(most), noNegativeZero),
+  );
 }
 
 /** A duration in milliseconds. */
-export const duration: Kind<number> = {
-  wants: 'a number above 0',
-  read: (value) => (typeof value === 'number' && value > 0 ? value : undefined),
-};
+export const duration: Kind<number> = kind('a number above 0', v.pipe(v.number(), v.gtValue(0)));
 
 /** Any text. */
-export const text: Kind<string> = {
-  wants: 'text',
-  read: (value) => (typeof value === 'string' ? value : undefined),
-};
+export const text: Kind<string> = kind('text', v.string());
+
+/** True or false. */
+export const flag: Kind<boolean> = kind('true or false', v.boolean());
+
+/** A function of the program. */
+export function callback<Callback>(): Kind<Callback> {
+  return kind(
+    'a function',
+    v.custom<Callback>((value) => typeof value === 'function'),
+  );
+}
 
 /** An object of any class whose members have these types. It is used as it is. */
 export function having<T extends object>(
@@ -228,24 +243,19 @@ export function having<T extends object>(
   members: { readonly [Name in keyof T]?: 'function' | 'boolean' | 'number' | 'object' },
   hint?: string,
 ): Kind<T> {
-  return {
-    wants,
-    hint,
-    read: (value) => {
-      if (typeof value !== 'object' || value === null) return undefined;
-      const isOne = Object.entries(members).every(
-        ([name, type]) => typeof (value as Record<string, unknown>)[name] === type,
-      );
-      return isOne ? (value as T) : undefined;
-    },
-  };
+  const types = Object.entries(members);
+  const isOne = (value: unknown) =>
+    typeof value === 'object' &&
+    value !== null &&
+    types.every(([name, type]) => typeof Reflect.get(value, name) === type);
+  return kind(wants, v.custom<T>(isOne), hint);
 }
 
-/** True or false. */
-export const flag: Kind<boolean> = {
-  wants: 'true or false',
-  read: (value) => (typeof value === 'boolean' ? value : undefined),
-};
+/** Reads these properties from an object of any class, and ignores its others. */
+export function propertiesOf<const Entries extends v.ObjectEntries>(entries: Entries) {
+  // Valibot would take what a program has added to all objects for one more entry.
+  return v.object<Entries>(Object.assign(Object.create(null), entries));
+}
 
 /** A property that must be given. */
 export function required<In, Out>(kind: Kind<In, Out>): Field<In, Out, 'required'> {
@@ -279,7 +289,7 @@ export function stated<In, Out>(kind: Kind<In, Out>, fallback?: Out) {
 export function objectOf<T extends object>() {
   return <Fields extends FieldsOf<T>>(
     fields: Fields & NoOthers<Fields, T>,
-  ): Kind<T, Settled<Fields>> => new ObjectOf(fields);
+  ): Kind<T, Settled<Fields>> => plainObject(new Map(Object.entries(fields)));
 }
 
 /** The options of a call: undefined, or an object with these properties and no others. */
@@ -287,69 +297,61 @@ export function optionsOf<T extends object>() {
   return <Fields extends FieldsOf<T>>(
     fields: Fields & NoOthers<Fields, T>,
   ): OptionsReader<T, Settled<Fields>> => {
-    const kind = new ObjectOf<Settled<Fields>>(fields);
-    const none = Object.freeze({ ...kind.fallbacks });
-    const settle = (given: T | undefined) =>
-      given === undefined ? none : take(kind, given, optionsName);
-    return Object.assign(settle, { fields: kind.fields });
+    const byName = new Map<string, AnyField>(Object.entries(fields));
+    const options = plainObject<T, Settled<Fields>>(byName);
+    const none = Object.freeze(defaultsOf(byName)) as Settled<Fields>;
+    const read = (given: T | undefined) =>
+      given === undefined ? none : take(options, given, optionsName);
+    return Object.assign(read, { fields: byName });
   };
 }
 
 type AnyField = Reading<unknown> & { readonly how: Presence; readonly fallback: unknown };
+type FieldMap = ReadonlyMap<string, AnyField>;
+type Properties = Record<string, unknown>;
 
-class ObjectOf<Out> implements Reading<Out> {
-  readonly wants: string;
-  /** A property instead of a method: fields are made by copying the properties of a kind. */
-  readonly read = (given: unknown): Out | undefined => {
-    return isPlain(given) ? this.#settle(given) : undefined;
-  };
-  readonly fields: ReadonlyMap<string, AnyField>;
-  readonly fallbacks: Out;
-  readonly #required: readonly string[];
+function defaultsOf(fields: FieldMap): Properties {
+  return Object.fromEntries([...fields].map(([name, { fallback }]) => [name, fallback]));
+}
 
-  constructor(fields: object) {
-    this.fields = new Map(Object.entries(fields as Record<string, AnyField>));
-    this.wants = `an object of ${Object.keys(fields).join(', ')}`;
-    const entries = [...this.fields];
-    this.fallbacks = Object.fromEntries(
-      entries.map(([name, { fallback }]) => [name, fallback]),
-    ) as Out;
-    this.#required = entries.flatMap(([name, { how }]) => (how === 'required' ? [name] : []));
-  }
-
-  #settle(given: object): Out {
-    const settled = { ...this.fallbacks } as Record<string, unknown>;
-    let errors: QuorateError[] | null = null;
-    // `Object.keys` would create a list each time.
+/** `v.strictObject` does not fit: it reports only one unknown name, rejects inherited ones, and
+ * checks a default like a given value, though ours often mean "none", such as a limit of 0. */
+function plainObject<In, Out>(fields: FieldMap): Kind<In, Out> {
+  const defaults = defaultsOf(fields);
+  const needed = [...fields.keys()].filter((name) => fields.get(name)?.how === 'required');
+  const readFields = v.transform((given: Properties) => {
+    const read = { ...defaults };
+    const issues: Issue[] = [];
     for (const name in given) {
-      const field = this.fields.get(name);
+      const field = fields.get(name);
+      if (field === undefined) {
+        // Ignore inherited names: some programs extend all objects.
+        if (Object.hasOwn(given, name)) issues.push({ message: unknownField(name, fields) });
+        continue;
+      }
       try {
-        const value = (given as Record<string, unknown>)[name];
-        if (field === undefined) this.#refuse(name, given);
-        else if (value !== undefined) settled[name] = take(field, value, name);
-        else if (field.how === 'stated') throw wrong(unstated, name);
+        const value = given[name];
+        if (value !== undefined) read[name] = take(field, value, '');
+        else if (field.how === 'stated') throw wrong(unstated);
       } catch (error) {
-        errors ??= [];
-        errors.push(ArgumentError.in(error instanceof QuorateError ? '' : name, error));
+        issues.push(...within(name, ArgumentError.issuesOf(error)));
       }
     }
-    if (errors !== null) throw ArgumentError.all(errors);
-    for (const name of this.#required) {
-      if (settled[name] === undefined) throw wrong('is missing', name);
-    }
-    return settled as Out;
-  }
+    if (issues.length > 0) throw new ArgumentError(issues);
+    const missing = needed.find((name) => read[name] === undefined);
+    if (missing !== undefined) throw wrong('is missing', missing);
+    return read as Out;
+  });
+  const wants = `an object of ${[...fields.keys()].join(', ')}`;
+  return kind(wants, v.pipe(v.custom<Properties>(isPlain), readFields));
+}
 
-  /** @throws QuorateError for an unknown name. */
-  #refuse(name: string, given: object): void {
-    // Ignore inherited names: some programs extend all objects.
-    if (!Object.hasOwn(given, name)) return;
-    const names = [...this.fields.keys()];
-    // For `stale: true`, suggest `consistency: 'stale'`.
-    const owner = names.find((each) => this.fields.get(each)?.words?.includes(name));
-    if (owner === undefined) throw wrong(unknownOption(name, names));
-    throw wrong(`there is no option "${name}"; did you mean "${owner}: '${name}'"?`);
-  }
+function unknownField(name: string, fields: FieldMap): string {
+  const names = [...fields.keys()];
+  // For `stale: true`, suggest `consistency: 'stale'`.
+  const owner = names.find((each) => fields.get(each)?.words?.includes(name));
+  if (owner === undefined) return unknownOption(name, names);
+  return `there is no option "${name}"; did you mean "${owner}: '${name}'"?`;
 }
 
 /** Returns the message for an unknown option, with the name that was probably meant. */

@@ -4,12 +4,16 @@
  * options, so that both allow the same.
  */
 
+import * as v from 'valibot';
 import {
+  callback,
+  converted,
   duration,
   either,
   flag,
   having,
   type Kind,
+  kind,
   listOf,
   objectOf,
   oneOf,
@@ -96,10 +100,7 @@ const whole = wholeFrom(0);
 const count = wholeFrom(1);
 
 /** How long to wait, milliseconds; 0: do not wait. */
-const patience: Kind<number> = {
-  wants: 'a number from 0 on',
-  read: (given) => (given === 0 ? 0 : duration.read(given)),
-};
+const patience: Kind<number> = kind('a number from 0 on', v.pipe(v.number(), v.minValue(0)));
 
 /** Recognized by its properties: some programs have an AbortSignal class of their own. */
 export const signal = having<AbortSignal>(
@@ -117,52 +118,43 @@ const beginOfName = line(0, streamNameBytesMax);
 const memberName = line(1, nameBytesMax);
 
 /** The member that is to lead; without a name, the best follower. */
-const successor: Kind<string | undefined, string> = {
-  wants: memberName.wants,
-  read: (name) => (name === undefined || name === '' ? '' : memberName.read(name)),
-};
+const successor: Kind<string | undefined, string> = kind(
+  memberName.wants,
+  v.optional(v.union([v.literal(''), memberName]), ''),
+);
 
 /** The keys of a queue begin with its name and two slashes. No name may contain them, so no key
  * belongs to the queues of two names. */
-const lockName: Kind<string> = {
-  ...line(1, lockNameBytesMax),
-  read: (text) => {
-    const name = line(1, lockNameBytesMax).read(text);
-    if (name === undefined || !/\/\/|\/$/.test(name)) return name;
-    throw wrong('must have no // in it and no / at its end');
-  },
-};
+const lockName = converted(line(1, lockNameBytesMax), (name) => {
+  if (!/\/\/|\/$/.test(name)) return name;
+  throw wrong('must have no // in it and no / at its end');
+});
 
-/** A time, milliseconds since 1970. */
-const moment: Kind<Date | number, number> = {
-  wants: 'a date, or milliseconds since 1970',
-  read: (given) => {
-    const isDate = Object.prototype.toString.call(given) === '[object Date]';
-    const millis = isDate ? Number(given) : given;
-    if (Number.isFinite(millis)) return millis as number;
-    if (isDate) throw wrong('must be a valid date');
-    return undefined;
-  },
-};
-
-/** A function of the program. */
-function callback<Callback>(): Kind<Callback> {
-  const read = (given: unknown) => (typeof given === 'function' ? (given as Callback) : undefined);
-  return { wants: 'a function', read };
-}
+/** A time, milliseconds since 1970. `v.date` would reject the dates of other contexts. */
+const moment: Kind<Date | number, number> = kind(
+  'a date, or milliseconds since 1970',
+  v.union([
+    v.pipe(v.number(), v.finite()),
+    v.pipe(
+      v.custom<Date>((given) => Object.prototype.toString.call(given) === '[object Date]'),
+      v.transform(Number),
+      v.finite('must be a valid date'),
+    ),
+  ]),
+);
 
 /** The text of a position (readers/follow.ts writes it). */
-const position: Kind<string, PrefixPosition> = {
-  wants: "the 'position' of a record",
-  read: (given) => {
-    const parts =
-      typeof given === 'string' && /^(\d{1,16}):(\d{1,16}):(\d{1,16}):(.+)$/.exec(given);
-    if (!parts) return undefined;
+const positionText = /^(\d{1,16}):(\d{1,16}):(\d{1,16}):(.+)$/;
+
+const position = converted(
+  kind<string>("the 'position' of a record", v.pipe(v.string(), v.regex(positionText))),
+  (given): PrefixPosition => {
+    const parts = positionText.exec(given) ?? [];
     const number = (at: number): number => take(whole, Number(parts[at]), '');
     const stream = take(streamName, parts[4], '');
     return { index: number(1), seq: number(2), beganAt: number(3), stream };
   },
-};
+);
 
 const delay = wholeFrom(0, leaseTtlMillisMax);
 const limits = { timeoutMillis: optional(duration), signal: optional(signal) };
@@ -192,9 +184,9 @@ type Reader<Argument> = Argument extends Kind<infer In, infer Out> ? (given: In)
 function call<const Arguments extends Readonly<Record<string, unknown>>>(
   kinds: Arguments,
 ): { readonly [Name in keyof Arguments]: Reader<Arguments[Name]> } {
-  const readers = Object.entries(kinds).map(([name, kind]) => {
-    if (typeof kind === 'function') return [name, kind];
-    return [name, (given: unknown) => take(kind as Kind<unknown>, given, name)];
+  const readers = Object.entries(kinds).map(([name, each]) => {
+    if (typeof each === 'function') return [name, each];
+    return [name, (given: unknown) => take(each as Kind<unknown>, given, name)];
   });
   return Object.fromEntries(readers);
 }

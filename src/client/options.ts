@@ -3,10 +3,13 @@
  * at once.
  */
 
+import * as v from 'valibot';
 import {
+  converted,
   flag,
   having,
   type Kind,
+  kind,
   objectOf,
   optional,
   optionsOf,
@@ -18,7 +21,6 @@ import {
 } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
 import { loginBytesMax } from '../base/limits.js';
-import { utf8Length } from '../base/utf8.js';
 import type { ClientDialer } from '../transport/api/transport.js';
 import { formatAddress, parseTypedAddress } from '../wire/bytes/addresses.js';
 import { signal } from './arguments.js';
@@ -99,16 +101,17 @@ export interface ConnectOptions {
 /** The default port of a server. */
 const portDefault = 5555;
 
-const targets: Kind<readonly string[]> = {
-  wants: 'a list of servers, such as ["10.0.0.4:5555"]',
-  read: (given) => {
-    if (!Array.isArray(given) || given.length === 0) return undefined;
-    const faults: string[] = [];
-    const settled = settleTargets(given, faults);
-    if (faults.length > 0) throw wrong(faults.join('; '));
-    return settled;
-  },
-};
+const anyTargets: Kind<readonly string[]> = kind(
+  'a list of servers, such as ["10.0.0.4:5555"]',
+  v.pipe(v.array(v.any()), v.nonEmpty()),
+);
+
+const targets = converted(anyTargets, (given) => {
+  const faults: string[] = [];
+  const settled = settleTargets(given, faults);
+  if (faults.length > 0) throw wrong(faults.join('; '));
+  return settled;
+});
 
 const server = having<LocalServer>('what createServer gave', {
   addresses: 'object',
@@ -117,16 +120,15 @@ const server = having<LocalServer>('what createServer gave', {
 
 const count = wholeFrom(1);
 
-const clusterId: Kind<string> = {
-  wants: "'any', or the id of a cluster (8 hexadecimal digits or more)",
-  read: (id) => (typeof id === 'string' && /^(any|[0-9a-f]{8,64})$/.test(id) ? id : undefined),
-};
+const clusterId: Kind<string> = kind(
+  "'any', or the id of a cluster (8 hexadecimal digits or more)",
+  v.pipe(v.string(), v.regex(/^(any|[0-9a-f]{8,64})$/)),
+);
 
-const ofLogin: Kind<string> = {
-  wants: `text of at most ${loginBytesMax} bytes`,
-  read: (given) =>
-    typeof given === 'string' && utf8Length(given) <= loginBytesMax ? given : undefined,
-};
+const ofLogin: Kind<string> = kind(
+  `text of at most ${loginBytesMax} bytes`,
+  v.pipe(v.string(), v.maxBytes(loginBytesMax)),
+);
 
 const readOptions = optionsOf<ConnectOptions>()({
   targets: stated(targets),

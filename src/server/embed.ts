@@ -3,7 +3,7 @@
  * checks them the same way, and uses no environment variables, signals or exits.
  */
 
-import { having, type Kind, optional, optionsOf, take, text } from '../base/arguments.js';
+import { callback, having, optional, optionsOf, take, text } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
 import { type Log, silentLog } from '../base/log.js';
 import type { ServerConfig } from './config.js';
@@ -39,11 +39,6 @@ export interface ServerOptions
 
 const anyOptions = having<ServerOptions>('an object of settings', {});
 
-const callback: Kind<(reason: string) => void> = {
-  wants: 'a function',
-  read: (given) => (typeof given === 'function' ? (reason) => given(reason) : undefined),
-};
-
 /** Options that are not settings of `quorate start`. */
 const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 'signal'>>()({
   log: optional(
@@ -55,7 +50,7 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
     }),
     silentLog,
   ),
-  onFatal: optional(callback),
+  onFatal: optional(callback<(reason: string) => void>()),
   secret: optional(text),
   signal: optional(having<AbortSignal>('an AbortSignal', { aborted: 'boolean' })),
 });

@@ -112,6 +112,17 @@ for (const [what, read, expected] of accepted) {
   test(`accepted: ${what}`, () => assert.is(read(), expected));
 }
 
+test('a lease and a fence are accepted in a program that extends all objects', () => {
+  Object.assign(Object.prototype, { colour: 'red' });
+  try {
+    const read = options.put({ lease, fence: leader });
+    assert.is(read.lease, 7);
+    assert.is(read.fence?.createRevision, 9);
+  } finally {
+    Reflect.deleteProperty(Object.prototype, 'colour');
+  }
+});
+
 const refused: readonly (readonly [() => unknown, RegExp])[] = [
   [() => takes.put.key('a\ud83d'), /^key has half a character/],
   [() => takes.put.key(''), /^key must have 1 to 2097152 bytes, not 0$/],

@@ -4,16 +4,21 @@
  * is refused, not ignored.
  */
 
+import * as v from 'valibot';
 import {
+  converted,
   either,
   flag,
+  having,
   type Kind,
+  kind,
   listOf,
   objectOf,
   oneOf,
   optional,
   optionsOf,
   orNull,
+  propertiesOf,
   required,
   stated,
   take,
@@ -68,16 +73,19 @@ const rangeOfKeys = objectOf<RangeOfKeys>()({
 });
 
 /** The keys that a call selects. */
-export const keys: Kind<Keys, KeyRange> = {
-  wants: 'a key, { prefix } or { from, to }',
-  read: (given) => {
-    const one = key.read(given);
-    if (one !== undefined) return { key: one, end: null };
-    const { prefix: begin, from, to } = rangeOfKeys.read(given) ?? {};
-    if (begin === undefined) return from && keysFrom(from, to);
-    return from === undefined && to === undefined ? keysWith(begin) : undefined;
-  },
-};
+export const keys: Kind<Keys, KeyRange> = kind(
+  'a key, { prefix } or { from, to }',
+  v.union([
+    converted(key, (one) => ({ key: one, end: null })),
+    v.nonOptional(converted(rangeOfKeys, keysIn)),
+  ]),
+);
+
+/** @returns undefined: it is neither a prefix alone nor a range */
+function keysIn({ prefix: begin, from, to }: v.InferOutput<typeof rangeOfKeys>) {
+  if (begin === undefined) return from && keysFrom(from, to);
+  return from === undefined && to === undefined ? keysWith(begin) : undefined;
+}
 
 function keysWith(begin: Uint8Array): KeyRange {
   return { key: begin, end: prefixEnd(begin) };
@@ -88,64 +96,67 @@ function keysFrom(from: Uint8Array, to: Uint8Array | undefined): KeyRange {
   return { key: from, end: to ?? new Uint8Array(0) };
 }
 
-/** The id of a lease, or 0. */
-export const leaseIdOrNone: Kind<LeaseId> = {
-  wants: 'the id of a lease, or 0',
-  read: (given) => (typeof given === 'bigint' ? leaseIdOf(given) : anyWhole.read(given)),
-};
-
 const anyWhole = wholeFrom(-counterMax);
 
+/** The id of a lease, or 0. */
+export const leaseIdOrNone: Kind<LeaseId> = kind(
+  'the id of a lease, or 0',
+  v.union([anyWhole, v.nonOptional(v.pipe(v.bigint(), v.transform(leaseIdOf)))]),
+);
+
 /** The id of a lease. */
-export const leaseId: Kind<LeaseId> = {
-  wants: 'the id of a lease',
-  read: (given) => leaseIdOrNone.read(given) || undefined,
-};
+export const leaseId: Kind<LeaseId> = kind(
+  'the id of a lease',
+  v.pipe(leaseIdOrNone, v.notValue(0)),
+);
+
+const granted = v.pipe(
+  propertiesOf({
+    id: v.custom<number>((id) => v.is(count, id)),
+    ttlMillis: v.nonOptional(v.any()),
+  }),
+  v.transform(({ id }) => id),
+);
 
 /** The lease that a key is attached to. */
-export const lease: Kind<LeaseGranted | LeaseId, LeaseId> = {
-  wants: 'a lease or its number',
-  read: (given) => {
-    if (typeof given !== 'object' || given === null) return leaseIdOrNone.read(given);
-    const { id, ttlMillis } = given as Partial<LeaseGranted>;
-    return ttlMillis === undefined ? undefined : count.read(id);
-  },
-};
+export const lease: Kind<LeaseGranted | LeaseId, LeaseId> = kind(
+  'a lease or its number',
+  v.lazy((given) => (typeof given === 'object' ? granted : leaseIdOrNone)),
+);
 
 /** The same, or the lease that the key already has: null for the state machine. */
-const leaseOrKept: Kind<LeaseGranted | LeaseId | 'keep', LeaseId | null> = {
-  wants: `${lease.wants}, or 'keep'`,
-  read: (given) => (given === 'keep' ? null : lease.read(given)),
-};
+const leaseOrKept: Kind<LeaseGranted | LeaseId | 'keep', LeaseId | null> = kind(
+  `${lease.wants}, or 'keep'`,
+  v.union([lease, converted(oneOf(['keep']), () => null)]),
+);
 
 /** The lock, leadership or key that fences a write. */
-export const claim: Kind<Fence, Claim> = {
-  wants: 'a lock, a leadership, or the key and the token of one',
-  read: (given) => {
-    if (typeof given !== 'object' || given === null) return undefined;
-    const { key: held, token } = given as Partial<Fence>;
-    const [named, createRevision] = [key.read(held), count.read(token)];
-    if (named === undefined || createRevision === undefined) return undefined;
-    return { key: named, createRevision };
-  },
-};
+export const claim: Kind<Fence, Claim> = kind(
+  'a lock, a leadership, or the key and the token of one',
+  v.pipe(
+    propertiesOf({ key, token: count }),
+    v.transform((held) => ({ key: held.key, createRevision: held.token })),
+  ),
+);
+
+const znodeClaim = v.pipe(
+  propertiesOf({ znode: v.string(), token: count }),
+  v.transform(({ znode, token }): Claim => {
+    return { key: take(key, znode, 'znode'), createRevision: token, isZnode: true };
+  }),
+);
 
 /** What fences an append: the same, or a znode. */
-const appendClaim: Kind<Fence | ZnodeFence, Claim> = {
-  wants: `${claim.wants}, or a znode and its czxid`,
-  read: (given) => {
-    const { znode, token } = (given ?? {}) as Partial<ZnodeFence>;
-    if (typeof znode !== 'string') return claim.read(given);
-    const read = claim.read({ key: znode, token });
-    return read && { ...read, isZnode: true };
-  },
-};
+const appendClaim: Kind<Fence | ZnodeFence, Claim> = kind(
+  `${claim.wants}, or a znode and its czxid`,
+  v.union([znodeClaim, claim]),
+);
 
 /** A time to live, milliseconds. */
 export const ttl = wholeFrom(1, leaseTtlMillisMax);
 
 /** What an addition adds. */
-export const amount: Kind<number> = { ...wholeFrom(-counterMax), wants: 'a whole number' };
+export const amount: Kind<number> = kind('a whole number', anyWhole);
 
 /** The key of a record. */
 export const recordKey = line(1, recordKeyBytesMax);
@@ -302,68 +313,63 @@ const append = objectOf<ActionOf<'append'>>()({ append: required(ownBytes), ...a
 const deletion = objectOf<ActionOf<'delete'>>()({ delete: required(keys), ...deleteOpOptions });
 const range = objectOf<ActionOf<'range'>>()({ range: required(keys), ...rangeOpOptions });
 const nested = objectOf<ActionOf<'txn'>>()({
-  txn: required<Transaction, TxnOp>({
-    wants: 'a transaction',
-    read: (given) => transaction.read(given),
-  }),
+  txn: required(
+    kind<Transaction, TxnOp>(
+      'a transaction',
+      v.lazy(() => transaction),
+    ),
+  ),
 });
 
-/** Reads each kind of operation, by the field that identifies it. */
-const operations: Readonly<Record<string, (action: unknown) => KeyOp | undefined>> = {
-  put: (action) => {
-    const read = put.read(action);
-    if (read === undefined) return undefined;
+/** Each kind of operation, by the field that identifies it. */
+const operations: Readonly<Record<string, v.GenericSchema<unknown, KeyOp>>> = {
+  put: converted(put, (read): KeyOp => {
     const op = putOp(read.put, read.value, read);
     return read.sequential ? { ...op, sequential: true } : op;
-  },
-  delete: (action) => {
-    const read = deletion.read(action);
-    return read && { op: 'deleteRange', ...read.delete, prevKv: read.prevKv };
-  },
-  range: (action) => {
-    const read = range.read(action);
-    return read && rangeOp(read.range, read);
-  },
-  add: (action) => {
-    const read = addition.read(action);
-    return read && addOp(read.add, read.amount, read.ttlMillis);
-  },
-  append: (action) => {
-    const read = append.read(action);
-    return read && appendOp([read.append], read);
-  },
-  txn: (action) => nested.read(action)?.txn,
+  }),
+  delete: converted(deletion, (read): KeyOp => {
+    return { op: 'deleteRange', ...read.delete, prevKv: read.prevKv };
+  }),
+  range: converted(range, (read) => rangeOp(read.range, read)),
+  add: converted(addition, (read) => addOp(read.add, read.amount, read.ttlMillis)),
+  append: converted(append, (read) => appendOp([read.append], read)),
+  txn: converted(nested, (read) => read.txn),
 };
 
-const action: Kind<KeyAction, KeyOp> = {
-  wants: `an object with ${Object.keys(operations).join(', ')}`,
-  read: (given) => {
-    if (typeof given !== 'object' || given === null) return undefined;
-    const name = Object.keys(operations).find((each) => each in given);
-    return name === undefined ? undefined : operations[name]?.(given);
-  },
-};
+const action: Kind<KeyAction, KeyOp> = kind(
+  `an object with ${Object.keys(operations).join(', ')}`,
+  v.lazy((given) => {
+    const found = Object.entries(operations).find(([name]) => name in Object(given));
+    return found?.[1] ?? v.never();
+  }),
+);
 
 /** The operations of one branch. */
 export const actions = listOf(action);
 
 /** A condition on a number or a value. */
 function request<In, Out>(
-  kind: Kind<In, Out>,
+  operand: Kind<In, Out>,
 ): Kind<ValueCondition<In>, readonly [Compare['relation'], Out]> {
-  const relations = { not: '!=', above: '>', below: '<' } as const;
-  return {
-    wants: `${kind.wants}, or { not }, { above } or { below } one`,
-    read: (given) => {
-      const equal = kind.read(given);
-      if (equal !== undefined) return ['=', equal];
-      if (typeof given !== 'object' || given === null) return undefined;
-      const [name, ...others] = Object.keys(given);
-      if (name === undefined || others.length > 0 || !Object.hasOwn(relations, name)) return;
-      const than = take(kind, (given as Record<string, unknown>)[name], name);
-      return [relations[name as keyof typeof relations], than];
-    },
-  };
+  const than = (relation: Compare['relation']) =>
+    converted(operand, (read) => [relation, read] as const);
+  const relations = new Map([
+    ['not', than('!=')],
+    ['above', than('>')],
+    ['below', than('<')],
+  ]);
+  const named = v.transform((given: Record<string, unknown>) => {
+    const [name = '', ...others] = Object.keys(given);
+    const relation = others.length === 0 ? relations.get(name) : undefined;
+    return relation && take(relation, given[name], name);
+  });
+  return kind(
+    `${operand.wants}, or { not }, { above } or { below } one`,
+    v.union([
+      than('='),
+      v.nonOptional(v.pipe(having<Record<string, unknown>>('an object', {}), named)),
+    ]),
+  );
 }
 
 const condition = objectOf<KeyCondition>()({
@@ -381,29 +387,24 @@ const numbers = [
   ['modRevision', 'mod'],
 ] as const;
 
-const compares: Kind<KeyCondition, readonly Compare[]> = {
-  wants: condition.wants,
-  read: (given) => {
-    const read = condition.read(given);
-    if (read === undefined) return undefined;
-    const found: Compare[] = [];
-    for (const [name, of] of numbers) {
-      const [relation, number] = read[name] ?? [];
-      if (relation === undefined || number === undefined) continue;
-      found.push({ ...read.keys, relation, target: { of, number } });
-    }
-    if (read.lease !== undefined) {
-      const [relation, number] = read.lease;
-      found.push({ ...read.keys, relation, target: { of: 'lease', number } });
-    }
-    if (read.value !== undefined) {
-      const [relation, value] = read.value;
-      found.push({ ...read.keys, relation, target: { of: 'value', value } });
-    }
-    if (found.length === 0) throw wrong('has no condition beside its keys');
-    return found;
-  },
-};
+const compares = converted(condition, (read): readonly Compare[] => {
+  const found: Compare[] = [];
+  for (const [name, of] of numbers) {
+    const [relation, number] = read[name] ?? [];
+    if (relation === undefined || number === undefined) continue;
+    found.push({ ...read.keys, relation, target: { of, number } });
+  }
+  if (read.lease !== undefined) {
+    const [relation, number] = read.lease;
+    found.push({ ...read.keys, relation, target: { of: 'lease', number } });
+  }
+  if (read.value !== undefined) {
+    const [relation, value] = read.value;
+    found.push({ ...read.keys, relation, target: { of: 'value', value } });
+  }
+  if (found.length === 0) throw wrong('has no condition beside its keys');
+  return found;
+});
 
 const words = objectOf<Transaction>()({
   if: stated(listOf(compares), []),
@@ -415,18 +416,18 @@ const words = objectOf<Transaction>()({
 let depth = 0;
 
 /** A transaction. */
-export const transaction: Kind<Transaction, TxnOp> = {
-  wants: words.wants,
-  read: (given) => {
-    if (depth > nestedMax)
-      throw new QuorateError('BAD_REQUEST', 'transactions are nested too deep');
-    depth += 1;
-    try {
-      const read = words.read(given);
-      if (read === undefined) return undefined;
-      return { op: 'txn', compares: read.if.flat(), success: read.do, failure: read.else };
-    } finally {
-      depth -= 1;
-    }
-  },
-};
+export const transaction: Kind<Transaction, TxnOp> = kind(
+  words.wants,
+  v.pipe(v.unknown(), v.transform(readTransaction)),
+);
+
+function readTransaction(given: unknown): TxnOp {
+  if (depth > nestedMax) throw new QuorateError('BAD_REQUEST', 'transactions are nested too deep');
+  depth += 1;
+  try {
+    const read = take(words, given, '');
+    return { op: 'txn', compares: read.if.flat(), success: read.do, failure: read.else };
+  } finally {
+    depth -= 1;
+  }
+}

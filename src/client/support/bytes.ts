@@ -4,7 +4,8 @@
  * Uint8Arrays, next to each other in larger buffers that nothing else writes to.
  */
 
-import { type Kind, wrong } from '../../base/arguments.js';
+import * as v from 'valibot';
+import { converted, type Kind, kind, text, wrong } from '../../base/arguments.js';
 import { QuorateError } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
@@ -32,28 +33,16 @@ const typeOfArray = Object.getOwnPropertyDescriptor(
 let piece = new Uint8Array(pieceBytes);
 let used = 0;
 
+/** Text or an array. */
+const textOrArray = v.custom<Data>(
+  (data) => typeof data === 'string' || typeOfArray.call(data) === 'Uint8Array',
+);
+
 /** Encodes text. Returns an array as it is, to be used within the call or copied. */
-export const bytes: Kind<Data, Uint8Array> = {
-  wants: 'text or a Uint8Array',
-  hint: 'JSON.stringify makes text, Uint8Array.from bytes',
-  read: (data) => {
-    if (typeof data === 'string') return encoded(data);
-    if (typeOfArray.call(data) !== 'Uint8Array') return undefined;
-    const array = data as Uint8Array;
-    // The array's memory may have been transferred to another thread. This throws then.
-    if (array.length === 0) array.at(0);
-    return array;
-  },
-};
+export const bytes = dataKind((read) => read);
 
 /** The same, but an array is copied. */
-export const ownBytes: Kind<Data, Uint8Array> = {
-  ...bytes,
-  read: (data) => {
-    const read = bytes.read(data);
-    return read !== undefined && read === data ? copied(read) : read;
-  },
-};
+export const ownBytes = dataKind((read, data) => (read === data ? copied(read) : read));
 
 /** A key. */
 export const key = keyFrom(1);
@@ -63,19 +52,15 @@ export const prefix = keyFrom(0);
 
 /** One line of text. */
 export function line(least: number, most: number): Kind<string> {
-  return {
-    wants: 'text',
-    read: (text) => {
-      if (typeof text !== 'string') return undefined;
-      // No character has less than a byte: very long text is refused without counting.
-      const length = text.length > most ? text.length : utf8Length(text);
-      if (length < least || length > most) {
-        throw wrong(`must have ${least} to ${most} bytes, not ${length}`);
-      }
-      if (isOneLine(text)) return text;
-      throw wrong('must be one line of whole characters');
-    },
-  };
+  return converted(text, (given) => {
+    // No character has less than a byte: very long text is refused without counting.
+    const length = given.length > most ? given.length : utf8Length(given);
+    if (length < least || length > most) {
+      throw wrong(`must have ${least} to ${most} bytes, not ${length}`);
+    }
+    if (isOneLine(given)) return given;
+    throw wrong('must be one line of whole characters');
+  });
 }
 
 /** The name of a stream or a consumer group. */
@@ -92,16 +77,23 @@ export function copied(array: Uint8Array): Uint8Array {
 }
 
 function keyFrom(least: number): Kind<Data, Uint8Array> {
-  return {
-    ...bytes,
-    read: (data) => {
-      const read = bytes.read(data);
-      if (read === undefined) return undefined;
-      const { length } = read;
-      if (length >= least && length <= keyBytesMax) return read === data ? copied(read) : read;
-      throw wrong(`must have ${least} to ${keyBytesMax} bytes, not ${length}`);
-    },
-  };
+  return dataKind((read, data) => {
+    const { length } = read;
+    if (length >= least && length <= keyBytesMax) return read === data ? copied(read) : read;
+    throw wrong(`must have ${least} to ${keyBytesMax} bytes, not ${length}`);
+  });
+}
+
+/** @param finish gets the bytes, and the text or the array that they came from */
+function dataKind(finish: (read: Uint8Array, data: Data) => Uint8Array): Kind<Data, Uint8Array> {
+  const toBytes = v.transform((data: Data) => {
+    if (typeof data === 'string') return finish(encoded(data), data);
+    // The array's memory may have been transferred to another thread. This throws then.
+    if (data.length === 0) data.at(0);
+    return finish(data, data);
+  });
+  const hint = 'JSON.stringify makes text, Uint8Array.from bytes';
+  return kind('text or a Uint8Array', v.pipe(textOrArray, toBytes), hint);
 }
 
 function encoded(text: string): Uint8Array {
