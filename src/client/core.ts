@@ -7,10 +7,9 @@
 import { afterEvents, type Clock, type Timer } from '../base/clock.js';
 import { QuorateError } from '../base/errors.js';
 import type { Rng } from '../base/rng.js';
-import type { Command } from '../machine/commands/commands.js';
 import type { ClientDialer } from '../transport/api/transport.js';
+import { callOf, type EncodedCall, methods } from '../wire/client/api.js';
 import type { Login } from '../wire/client/client-messages.js';
-import { encodeCommand } from '../wire/log/command-codec.js';
 import { ClusterBinding, type ClusterMove } from './link/cluster-binding.js';
 import { LeaderFinder } from './link/leader-finder.js';
 import { Link } from './link/link.js';
@@ -160,8 +159,9 @@ export class ClientCore {
     const { link, session } = this;
     if (link.isOpen) {
       // Frees them on the servers. No need to wait for the answers: all of it expires anyway.
-      for (const lease of leases) this.#postLast({ op: 'revokeLease', tag: null, lease });
-      if (session.id !== 0) this.#postLast({ op: 'closeSession', session: session.id });
+      for (const lease of leases)
+        this.#postLast(callOf(methods.revokeLease, { lease: String(lease) }));
+      if (session.id !== 0) this.#postLast(callOf(methods.closeSession, { session: session.id }));
     }
     link.end();
     try {
@@ -180,10 +180,10 @@ export class ClientCore {
     return this.follows.size > 0 || this.watches.size > 0;
   }
 
-  #postLast(command: Command): void {
+  #postLast(call: EncodedCall): void {
     const noMember = { manner: 'request', replied: () => {} } as const;
     const { link } = this;
-    link.post({ type: 'command', id: link.expect(noMember), command: encodeCommand(command) });
+    link.post({ id: link.expect(noMember), ...call });
   }
 
   #opened(): void {
@@ -227,7 +227,7 @@ export class ClientCore {
     this.#endLostReaders();
     this.session.check(runningMillis);
     this.requests.expire(runningMillis);
-    this.watches.check(nowMillis);
+    this.watches.check();
     const { session, requests } = this;
     // A write whose caller gave up is still sent, but no process waits for it.
     const isAwaited = session.isAwaited || requests.size > 0 || this.#hasReaders;

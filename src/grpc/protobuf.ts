@@ -71,7 +71,13 @@ export function decode<T>(type: MessageType<T>, bytes: Uint8Array): T {
   return read(type, new BinaryReader(bytes, strictUtf8));
 }
 
-/** The same for a message from a client. @throws ProtobufError also if it has too many fields */
+/** The same for a program, which may keep a value for long. A view would keep the whole message in
+ * memory, so fields that fill less than half of their buffer are copied. */
+export function decodeCopying<T>(type: MessageType<T>, bytes: Uint8Array): T {
+  return read(type, new CopyingReader(bytes));
+}
+
+/** The same as `decode` for a message from a client. @throws ProtobufError also if it has too many fields */
 export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array): T {
   const reader = new BinaryReader(bytes, strictUtf8);
   if (bytes.length > requestFieldsMax) {
@@ -98,4 +104,37 @@ function strictUtf8(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes);
   if (text === null) throw new Error('a string is not valid UTF-8');
   return text;
+}
+
+/** Neighbouring small fields of a long message share one copy of this many bytes. A buffer for each
+ * field took more than half of the time of a client that reads a stream. */
+const pieceBytes = 4096;
+
+/** The first so many small fields of a message get a copy of their own. */
+const ownCopiesMax = 16;
+
+class CopyingReader extends BinaryReader {
+  readonly #message: Uint8Array;
+  /** The last shared copy, and where in the message it begins. */
+  #piece: Uint8Array | null = null;
+  #pieceAt = 0;
+  #smallFields = 0;
+
+  constructor(message: Uint8Array) {
+    super(message, strictUtf8);
+    this.#message = message;
+  }
+
+  override bytes(): Uint8Array {
+    const view = super.bytes();
+    if (view.length * 2 >= view.buffer.byteLength) return view;
+    const isSmall = view.length > 0 && view.length * 4 <= pieceBytes;
+    if (!isSmall || ++this.#smallFields <= ownCopiesMax) return new Uint8Array(view);
+    const [start, end] = [this.pos - view.length, this.pos];
+    if (this.#piece === null || end > this.#pieceAt + pieceBytes) {
+      this.#piece = new Uint8Array(this.#message.subarray(start, start + pieceBytes));
+      this.#pieceAt = start;
+    }
+    return this.#piece.subarray(start - this.#pieceAt, end - this.#pieceAt);
+  }
 }

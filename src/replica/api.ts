@@ -136,10 +136,10 @@ export interface ClientWatches {
   readonly size: number;
   /** Begins a watch. @returns null, or why it cannot begin. */
   watch(id: number, request: WatchRequest): ErrorInfo | null;
-  /** Allows the server to send a watch this many more bytes. */
-  grant(id: number, bytes: number): void;
+  /** The listener can receive the events of this watch again. */
+  resume(id: number): void;
   cancel(id: number): void;
-  /** The listener can receive events again. */
+  /** The same for all watches. */
   drained(): void;
   /** All watches have received everything up to `revision`, except those in `behind`. */
   progress(): { readonly revision: number; readonly behind: readonly number[] };

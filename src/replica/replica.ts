@@ -17,7 +17,6 @@ import type { Configuration, Index, MemberId, Membership, Term } from '../raft/t
 import { noMember } from '../raft/types.js';
 import type {
   Channel,
-  ClientStream,
   Handshake,
   LinkPath,
   PeerId,
@@ -82,8 +81,6 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 
   readonly transport: Transport;
   readonly folder: DataFolder;
   readonly gossip: GossipPorts;
-  /** A client opened a stream, which a front end must serve. */
-  readonly client: (stream: ClientStream) => void;
   /** The number of clients of all front ends. @default not reported */
   readonly clients?: () => number;
   /** Why this server cannot start over yet, while that is being repaired. @default no fault */
@@ -353,7 +350,6 @@ export class Replica implements ReplicaApi, UsageSource {
         if (peer === this.#deps.transport.self) return addresses.forEach(this.#ownKeyAt, this);
         (this.#formation ?? this.#search).discovered(peer, addresses);
       },
-      client: (stream) => this.#deps.client(stream),
     };
   }
 

@@ -11,9 +11,9 @@ import type { Timeline } from '../front/console/timeline.js';
 import type { StoreFile } from '../front/etcd/etcd-context.js';
 import { GrpcFront } from '../front/grpc/grpc-front.js';
 import { HttpFront } from '../front/http/http-front.js';
-import { NativeFront } from '../front/native/native-front.js';
+import { batchDefaults } from '../front/quorate/batches.js';
 import { nodeClock } from '../transport/api/node-clock.js';
-import type { ClientStream } from '../transport/api/transport.js';
+import { streamsFitting } from '../transport/api/transport-options.js';
 import { nodeLogins } from './auth/node-logins.js';
 import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
@@ -55,11 +55,17 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     files: pageFiles,
     backup: () => temporaryBackup(config.cluster, (file) => saveByCommand(file, config, deps)),
   });
-  // A program that runs the server can read its data folder anyway.
-  const isRoot = (stream: ClientStream) =>
-    stream.proof?.hasSecret === true || stream.isInProcess === true;
   const consoleLink = (hasToken: boolean): string | null => page.link(hasToken);
-  const native = new NativeFront({ recordBytesMax }, { ...shared, isRoot, consoleLink });
+  const fitting = streamsFitting(sockets, batchDefaults.operatorsMax);
+  const clientsMax = Math.min(batchDefaults.clientsMax, fitting.clients);
+  const own = {
+    recordBytesMax,
+    log,
+    meters,
+    consoleLink,
+    clientsMax,
+    operatorsMax: fitting.operators,
+  };
   const http = new HttpFront({
     ...shared,
     usages: () => [...usages(), ...memoryUsages(config.memoryBytesMax)],
@@ -76,13 +82,13 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
     apis: (backend) => [
-      ...apisOf(config, backend, deps.store, { recordBytesMax, log, meters, consoleLink }),
+      ...apisOf(config, backend, deps.store, own),
       adminServerOf(config, zooKeeper, backend),
     ],
     pages: (request, response, client) =>
       http.answers(request, response, client) || page.answers(request, response, client),
   });
   // The console ends its streams before their connections are closed.
-  const all: readonly Front[] = [native, http, page, grpc, zooKeeper];
-  return { native, http, grpc, zooKeeper, all, meters };
+  const all: readonly Front[] = [http, page, grpc, zooKeeper];
+  return { http, grpc, zooKeeper, all, meters };
 }

@@ -33,7 +33,7 @@ export class LocalDialer implements ClientDialer {
     if (!this.#door.addresses.includes(address)) {
       return this.#network.dial(address, signal, accepted);
     }
-    const [near, far] = localStreams(this.#clock, this.#clientId, address);
+    const [near, far] = localStreams(this.#clock, this.#clientId);
     if (this.#door.accept(far)) return near;
     throw new QuorateError('STOPPING', `${address}: the server of this process has stopped`);
   }

@@ -2,10 +2,19 @@
  * Requests the status of another server, as a client does.
  */
 
+import { BatchRequest, StatusResponse } from '../generated/quorate/v1/quorate.js';
+import { encode } from '../grpc/protobuf.js';
 import { nodeClock } from '../transport/api/node-clock.js';
 import type { ClientDialer } from '../transport/api/transport.js';
-import { decodeReply, encodeRequest } from '../wire/client/client-codec.js';
-import type { ClientReply, ClientRequest, ClusterStatus } from '../wire/client/client-messages.js';
+import {
+  batchResponseOf,
+  callOf,
+  type EncodedCall,
+  methods,
+  responseOf,
+  statusOf as statusIn,
+} from '../wire/client/api.js';
+import type { ClusterStatus } from '../wire/client/client-messages.js';
 
 /** Time limit for the answer of one server, milliseconds. */
 const answerMillisMax = 2000;
@@ -19,7 +28,7 @@ export async function statusOf(
   dialer: ClientDialer,
   address: string,
   signal: AbortSignal,
-  before: ClientRequest | null = null,
+  before: EncodedCall | null = null,
 ): Promise<ClusterStatus> {
   const giveUp = new AbortController();
   const end = (): void => giveUp.abort();
@@ -31,23 +40,28 @@ export async function statusOf(
       giveUp.signal.addEventListener('abort', () => reject(new Error('no answer')));
       if (giveUp.signal.aborted) reject(new Error('no answer'));
       stream.onClose((reason) => reject(new Error(reason)));
-      const ask = (): void => void stream.send([encodeRequest({ type: 'status', id: 2 })]);
-      const take = (reply: ClientReply): void => {
-        if (reply.type === before?.type) ask();
-        else if (reply.type === 'status') resolve(reply.status);
-        // These arrive without a request.
-        else if (!['welcome', 'shown'].includes(reply.type)) reject(new Error(reply.type));
+      const ask = (id: number, call: EncodedCall): void =>
+        void stream.send([encode(BatchRequest, { calls: [{ id, ...call }] })]);
+      const askStatus = (): void => ask(2, callOf(methods.status, {}));
+      const take = (frame: Uint8Array): void => {
+        const { results, goAway } = batchResponseOf(frame);
+        if (goAway !== null) throw new Error(goAway.error?.message);
+        for (const { id, response, error } of results) {
+          if (error !== null) throw new Error(error.message);
+          if (id === 1) askStatus();
+          else resolve(statusIn(responseOf(StatusResponse, response)));
+        }
       };
       stream.onFrames((frames) => {
         // An uncaught error in this callback would end the process.
         try {
-          frames.map(decodeReply).forEach(take);
+          frames.forEach(take);
         } catch (error) {
           reject(error);
         }
       });
-      if (before === null) ask();
-      else stream.send([encodeRequest(before)]);
+      if (before === null) askStatus();
+      else ask(1, before);
     }).finally(() => stream.close());
   } finally {
     late.cancel();

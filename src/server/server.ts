@@ -11,6 +11,7 @@ import { Rng } from '../base/rng.js';
 import type { Signer } from '../base/signer.js';
 import type { Usage } from '../base/usage.js';
 import { Timeline } from '../front/console/timeline.js';
+import { serveStream } from '../front/quorate/stream-call.js';
 import { machineVersions } from '../machine/versions.js';
 import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
@@ -239,7 +240,6 @@ class RunningServer implements ServerRun {
         folder,
         gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
         diskSpace: () => disk.space(),
-        client: (stream) => this.accept(stream),
         clients: () => this.#fronts.all.reduce((sum, { clients }) => sum + clients, 0),
         ...surroundings.reports,
         foundNone: () => this.#foundNone(),
@@ -386,7 +386,12 @@ class RunningServer implements ServerRun {
   }
 
   accept(stream: ClientStream): void {
-    this.#fronts.native.accept(stream);
+    // A program that runs the server can read its data folder anyway.
+    serveStream(this.#fronts.grpc.apis, stream, {
+      isOnThisHost: true,
+      usesTls: false,
+      isRoot: true,
+    });
   }
 
   async start(): Promise<void> {

@@ -24,7 +24,7 @@ test('under load all requests are counted and few are timed; afterwards all are 
     readings += 1;
     return now;
   };
-  const meter = new Meters({ monotonicMillis }).protocol('native')('write');
+  const meter = new Meters({ monotonicMillis }).protocol('batch')('write');
   const request = (millis: number): void => {
     const begun = meter.begin();
     now += millis;

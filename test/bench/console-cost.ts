@@ -172,7 +172,7 @@ async function scrapingMicros(addresses: readonly string[], cpu: () => number): 
 function countingMicros(perSecond: number): number {
   let millis = 0;
   const monotonicMillis = (): number => millis + nodeClock.monotonicMillis() / 1e9;
-  const meterOf = new Meters({ monotonicMillis }).protocol('native');
+  const meterOf = new Meters({ monotonicMillis }).protocol('batch');
   return microsOf(() => {
     millis += 6000 / perSecond;
     const meter = meterOf('write');

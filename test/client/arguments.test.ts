@@ -102,7 +102,7 @@ const accepted: readonly (readonly [string, () => unknown, unknown])[] = [
   ['the number of a lease', () => options.put({ lease: 7 }).lease, 7],
   ['the lease that a key has', () => options.put({ lease: 'keep' }).lease, null],
   ['no lease', () => options.put({}).lease, 0],
-  ['the leader, as a fence', () => options.put({ fence: leader }).fence?.createRevision, 9],
+  ['the leader, as a fence', () => options.put({ fence: leader }).fence?.token, 9],
   ['a number as a fence', () => options.append({ fence: 3 }).fence, 3],
   ['a date', () => options.read({ since: new Date(5) }).since, 5],
   ['a date of another context', () => options.read({ since: elsewhere('new Date(5)') }).since, 5],
@@ -117,7 +117,7 @@ test('a lease and a fence are accepted in a program that extends all objects', (
   try {
     const read = options.put({ lease, fence: leader });
     assert.is(read.lease, 7);
-    assert.is(read.fence?.createRevision, 9);
+    assert.is(read.fence?.token, 9);
   } finally {
     Reflect.deleteProperty(Object.prototype, 'colour');
   }

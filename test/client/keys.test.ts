@@ -7,7 +7,6 @@ import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { keyBytesMax, keysAnsweredMax, txnOpsMax } from '../../src/base/limits.js';
-import { takes } from '../../src/client/arguments.js';
 import type { Client } from '../../src/client/client.js';
 import type {
   KeyAction,
@@ -16,7 +15,7 @@ import type {
   Transaction,
 } from '../../src/client/types/key-shapes.js';
 import { etcdQuestion } from '../wire/key-arbitraries.js';
-import { keysOf, questionOf, rangeWordsOf, transactionOf } from './transaction-words.js';
+import { keysOf, questionOf, rangeWordsOf, transactionOf, txnOf } from './transaction-words.js';
 import { errorOf, world } from './world.js';
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
@@ -26,9 +25,7 @@ test('every operation can be said, and is what was said', () => {
     fc.property(etcdQuestion, (op) => {
       fc.pre(hasKeys(op));
       const again =
-        op.op === 'txn'
-          ? takes.txn.transaction(transactionOf(op))
-          : questionOf(keysOf(op), rangeWordsOf(op));
+        op.op === 'txn' ? txnOf(transactionOf(op)) : questionOf(keysOf(op), rangeWordsOf(op));
       // Without the prototypes that the generator makes.
       assert.equal(again, structuredClone(op));
     }),
@@ -73,7 +70,7 @@ test('a condition asks for a value, or not, above or below one', () => {
     modRevision: { below: 3 },
     lease: 0,
   };
-  const { compares } = takes.txn.transaction({ if: [words] });
+  const { compares } = txnOf({ if: [words] });
   assert.equal(
     compares.map(({ relation, target }) => `${target.of} ${relation}`),
     ['version =', 'create >', 'mod <', 'lease =', 'value !='],

@@ -25,7 +25,7 @@ test('a record is returned if its transaction fails after the time to acknowledg
     clock,
     lease: { id: 1, signal: new AbortController().signal, remainingMillis: 1 } as Lease,
     consume: async ({ retries }) => {
-      retried.push(...retries.map(({ seq }) => seq));
+      retried.push(...(retries ?? []).map(({ seq = 0 }) => seq));
       return { seqs: undelivered.splice(0), deliveries: 1, index: 2 };
     },
     read: async (seq) => [{ seq, index: 1, term: 1, timeMillis: 0, data: new Uint8Array(0) }],

@@ -1,5 +1,5 @@
 /**
- * A cluster in memory for tests of client and front: the real machine and the real native front
+ * A cluster in memory for tests of client and front: the real machine and the real API
  * over streams that are mere queues. It has one machine, whichever server is asked, and a hook by
  * which a test decides the fate of each command: so it can lose what a real cluster loses.
  */
@@ -11,8 +11,7 @@ import { Rng } from '../../src/base/rng.js';
 import { Client } from '../../src/client/client.js';
 import { ClientCore, type ClientDeps } from '../../src/client/core.js';
 import { type ConnectOptions, settleOptions } from '../../src/client/options.js';
-import { NativeFront } from '../../src/front/native/native-front.js';
-import type { NativeFrontOptions } from '../../src/front/native/native-options.js';
+import type { QuorateOptions } from '../../src/front/quorate/quorate-api.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import type { Entry } from '../../src/raft/types.js';
@@ -29,6 +28,7 @@ import type {
   StreamRecord,
 } from '../../src/wire/client/client-messages.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
+import { ApiFront } from '../front/api-front.js';
 import { testGate } from '../front/test-gate.js';
 import { entry } from '../raft/lone-core.js';
 import type { MemoryBackup } from './memory-backup.js';
@@ -38,16 +38,15 @@ import { memoryBase, WatchedServer } from './watched-server.js';
 /** What becomes of a command. `lost`: neither done nor answered. `mute`: done, not answered. */
 export type Fate = 'done' | 'lost' | 'mute' | ErrorInfo;
 
-/** A log without anything to say. */
-const quietLog = { error() {}, warn() {}, info() {}, debug() {} };
-
 const always = (): null => null;
 
 /** Why a server of this cluster has no leader. */
 export const noLeader: ErrorInfo = { code: 'NO_LEADER', message: 'most voters are missing' };
 
 interface Server {
-  readonly front: NativeFront;
+  readonly front: ApiFront;
+  /** Takes the streams while it `isFull`. */
+  readonly fullFront: ApiFront;
   readonly replica: ReplicaApi;
   readonly watched: WatchedServer;
   isUp: boolean;
@@ -113,7 +112,7 @@ export class MemoryCluster implements ClientDialer {
   constructor(
     clock: Clock,
     addresses: readonly string[],
-    options: NativeFrontOptions = {},
+    options: Partial<QuorateOptions> = {},
     from: MemoryBackup | null = null,
   ) {
     this.clock = clock;
@@ -146,11 +145,13 @@ export class MemoryCluster implements ClientDialer {
       const error = (): ErrorInfo | null => this.readError?.(address) ?? null;
       const watched = new WatchedServer(clock, this.machine, error);
       const replica = this.#replica(address, watched);
-      const access = { gate: testGate(replica, clock), isRoot: () => true };
-      const front = new NativeFront(options, { clock, log: quietLog, ...access });
-      front.serve(replica);
+      const gate = testGate(replica, clock);
+      const front = new ApiFront(options, clock, gate);
+      const fullFront = new ApiFront({ clientsMax: 0, operatorsMax: 10_000 }, clock, gate);
+      for (const each of [front, fullFront]) each.serve(replica);
       this.servers.set(address, {
         front,
+        fullFront,
         replica,
         watched,
         isUp: true,
@@ -190,8 +191,7 @@ export class MemoryCluster implements ClientDialer {
     const pair = streamPair(this.clock);
     pair[0].showsRun = () => this.commandMillis > 0 && !server.isPaused;
     server.streams.push(pair);
-    if (server.isFull) pair[1].clientsMax = 1000;
-    if (!server.isPaused) server.front.accept(pair[1]);
+    if (!server.isPaused) (server.isFull ? server.fullFront : server.front).accept(pair[1]);
     return pair[0];
   }
 
@@ -205,6 +205,11 @@ export class MemoryCluster implements ClientDialer {
   }
 
   async stop(): Promise<void> {}
+
+  clientsAt(address: string): number {
+    const { front, fullFront } = this.servers.get(address) as Server;
+    return front.clients + fullFront.clients;
+  }
 
   /** Breaks every stream of a server. */
   cut(address: string): void {
@@ -373,11 +378,11 @@ export class MemoryCluster implements ClientDialer {
           index <= appliedIndex() ? null : { code: 'BEHIND', message };
         this.clock.after(error === null ? 0 : 500, () => answer(error));
       },
-      whenRevision: () => assert.unreachable('the native front does not ask for revisions'),
+      whenRevision: () => assert.unreachable('the API does not ask for revisions'),
       auth: null,
       onAuthChanged: () => () => undefined,
       onApplied: () => {
-        throw new Error('the native front does not listen to commands');
+        throw new Error('the API does not listen to commands');
       },
       readRecords: (stream, range, _consistency, answer) =>
         later((outcome) => {
@@ -520,7 +525,7 @@ export class MemoryCluster implements ClientDialer {
         leaderless: this.#leaderless(),
         alarm: null,
         gossipSent: null,
-        clients: this.servers.get(address)?.front.clients ?? null,
+        clients: this.clientsAt(address),
         scrub: null,
       },
     };

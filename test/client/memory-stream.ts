@@ -8,9 +8,6 @@ import type { ClientStream } from '../../src/transport/api/transport.js';
 /** One end of a stream in memory. */
 export class MemoryStream implements ClientStream {
   readonly clientId = 'client';
-  readonly remoteAddress = '127.0.0.1:1';
-  isOnThisHost = true;
-  clientsMax: number | null = null;
   other: MemoryStream | null = null;
   /** How many more sends are taken before the queue counts as full; null: it never does. */
   space: number | null = null;
@@ -46,6 +43,8 @@ export class MemoryStream implements ClientStream {
   }
 
   deliver(frames: readonly Uint8Array[]): void {
+    // Tests decide with `showsRun` whether a server shows that it is alive.
+    if (frames.every(({ length }) => length === 0)) return;
     this.#heardMillis = this.#clock.monotonicMillis();
     if (this.#isOver) return;
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);

@@ -254,7 +254,8 @@ test('a follow begins at the first record kept, and ends when a trim overtakes i
   const refused = await clock.until(errorOf(below.next()));
   assert.equal([refused.code, refused.hints.expected], ['TRIMMED', 3]);
   // More than a follow is granted before someone reads, so that the rest is trimmed meanwhile.
-  for (let i = 0; i < 5; i++) await clock.until(client.appendBatch(Array(4000).fill('x')));
+  for (let i = 0; i < 5; i++)
+    await clock.until(client.appendBatch(Array(4000).fill('x'.repeat(100))));
   const slow = client.follow();
   const first = await clock.until(slow.next());
   assert.is(first.value?.seq, 3);

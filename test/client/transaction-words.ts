@@ -3,7 +3,6 @@
  */
 
 import { takes } from '../../src/client/arguments.js';
-import { rangeOp } from '../../src/client/calls/key-ops.js';
 import type {
   KeyAction,
   KeyCondition,
@@ -12,6 +11,9 @@ import type {
   Transaction,
   ValueCondition,
 } from '../../src/client/types/key-shapes.js';
+import { Operations, rangeOf } from '../../src/front/quorate/operations.js';
+import * as v1 from '../../src/generated/quorate/v1/quorate.js';
+import { encode, type MessageType, type Writable } from '../../src/grpc/protobuf.js';
 import type {
   Compare,
   KeyOp,
@@ -19,10 +21,28 @@ import type {
   RangeOp,
   TxnOp,
 } from '../../src/machine/commands/key-commands.js';
+import { responseOf } from '../../src/wire/client/api.js';
+
+const operations = new Operations(Number.POSITIVE_INFINITY);
 
 /** The question that a caller asks. */
 export function questionOf(keys: Keys, words: RangeOpOptions): RangeOp {
-  return rangeOp(takes.range.keys(keys), takes.range.options(words));
+  const request = { ...takes.range.options(words), ...takes.range.keys(keys) };
+  return operations.get(received(v1.GetRequest, request));
+}
+
+/** The operation that a server makes of a caller's transaction. */
+export function txnOf(transaction: Transaction): TxnOp {
+  return operations.txn(received(v1.TxnRequest, takes.txn.transaction(transaction)));
+}
+
+/** The range that a server makes of the keys in a request. */
+export function keyRangeOf(keys: Writable<v1.WatchRequest>): KeyRange {
+  return rangeOf(received(v1.WatchRequest, keys));
+}
+
+function received<T>(type: MessageType<T>, message: NoInfer<Writable<T>>) {
+  return responseOf(type, encode(type, message));
 }
 
 /** The keys of a range. */

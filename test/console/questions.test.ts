@@ -220,7 +220,7 @@ test('the timeline is limited, counts a flood, and notes the disks of others', (
 test('the load is kept for six hours, and a spike outlasts the joining of samples', () => {
   const meters = new Meters(nodeClock);
   const history = new LoadHistory(meters);
-  const meter = meters.protocol('native')('write');
+  const meter = meters.protocol('batch')('write');
   for (let at = 0; at < 5000; at++) {
     meter.started += 50;
     for (let n = 0; n < 50; n++) meter.durations.add(at === 4000 ? 900 : 1.5);

@@ -14,6 +14,8 @@ import type { ReplicaApi } from '../../src/replica/api.js';
 export function testGate(replica: ReplicaApi, clock: Clock): () => Gate {
   const session = new ServerSession(replica, clock);
   const local = new LocalState(replica, session, clock);
-  const gate = new Gate({ replica, clock, session, local, log }, {} as LoginOptions);
+  const gate = new Gate({ replica, clock, session, local, log }, {
+    newKey: (): Uint8Array => new Uint8Array(32).fill(1),
+  } as LoginOptions);
   return () => gate;
 }

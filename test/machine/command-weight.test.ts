@@ -4,8 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { fillerUnder } from '../../src/client/link/backlog.js';
+import { noKeys } from '../../src/front/base/local-state.js';
 import type { CommandWeight } from '../../src/machine/command-format.js';
+import { withTag } from '../../src/machine/commands/built-commands.js';
 import type { Command, StreamChange } from '../../src/machine/commands/commands.js';
 import type { KeyOp } from '../../src/machine/commands/key-commands.js';
 import { weightOf } from '../../src/machine/formats.js';
@@ -62,7 +63,7 @@ test('every command has its weight', () => {
 });
 
 test('what holds the place of a refused command in a session passes', () => {
-  const filler = fillerUnder({ session: 1, sequence: 1, acknowledgedBelow: 1 });
+  const filler = withTag(noKeys);
   assert.is(
     weightOf(filler, () => false),
     'frees',

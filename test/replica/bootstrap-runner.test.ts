@@ -136,7 +136,6 @@ class Host {
       },
       published: () => {},
       discovered: (peer, addresses) => this.formation?.discovered(peer, addresses),
-      client: (stream) => stream.close(),
     });
     this.formation?.start();
   }

@@ -27,5 +27,4 @@ export const deaf: Omit<TransportHandlers, 'handshake'> = {
   frames: () => {},
   published: () => {},
   discovered: () => {},
-  client: (stream) => stream.close(),
 };

@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { passwordBytesMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Client } from '../../client/client.js';
+import { spaces } from '../../machine/commands/auth-commands.js';
 import {
   type Names,
   namesFault,
@@ -14,7 +15,6 @@ import {
   rangeOfNames,
 } from '../../machine/commands/permission-names.js';
 import { BcryptThread, bcryptCostDefault } from '../../server/auth/bcrypt-thread.js';
-import { newTokenKey } from '../../server/auth/node-logins.js';
 import {
   type CommandContext,
   credentialsOf,
@@ -49,47 +49,49 @@ interface Run {
 /** The commands by their words. Each gets its arguments. */
 export const userCommands = {
   'user add': async (run: Run, user = '') => {
-    if (run.flags.certificateOnly) await change(run, { kind: 'addUser', user, hash: null });
-    else await withPassword(run, { kind: 'addUser', user });
+    if (run.flags.certificateOnly) await change(run, { $case: 'addUser', value: { user } });
+    else await withPassword(run, 'addUser', user);
   },
   'user password': async (run: Run, user = '') => {
     const { users } = await report(run);
     if (users.some(({ name, hasPassword }) => name === user && !hasPassword)) {
       throw new CommandError('this user has only a certificate: delete it, and add it again');
     }
-    await withPassword(run, { kind: 'setPassword', user });
+    await withPassword(run, 'setPassword', user);
   },
-  'user grant': (run: Run, user = '', role = '') => change(run, { kind: 'grantRole', user, role }),
+  'user grant': (run: Run, user = '', role = '') =>
+    change(run, { $case: 'grantRole', value: { user, role } }),
   'user revoke': (run: Run, user = '', role = '') =>
-    change(run, { kind: 'revokeRole', user, role }),
+    change(run, { $case: 'revokeRole', value: { user, role } }),
   'user limit': (run: Run, user = '') => {
     const given = limitNames.filter((name) => run.flags[name] !== undefined);
     if (given.length === 0) {
       throw new UsageError('give --requests-per-second, --stored-bytes or --watches');
     }
     const limits = Object.fromEntries(given.map((name) => [name, run.flags[name]]));
-    return change(run, { kind: 'setLimits', user, limits });
+    return change(run, { $case: 'setLimits', value: { user, limits } });
   },
-  'user delete': (run: Run, user = '') => change(run, { kind: 'deleteUser', user }),
+  'user delete': (run: Run, user = '') => change(run, { $case: 'deleteUser', value: user }),
   'user list': listUsers,
 
-  'role add': (run: Run, role = '') => change(run, { kind: 'addRole', role }),
+  'role add': (run: Run, role = '') => change(run, { $case: 'addRole', value: role }),
   'role grant': (run: Run, role = '', word = '', key = '') => {
     const access = word === 'read' || word === 'write' ? word : 'readWrite';
     const names = namesOf(run, key);
     const fault = namesFault(names);
     if (fault !== null) throw new UsageError(fault);
     const permission = { access, ...rangeOfNames(names) } as const;
-    return change(run, { kind: 'grantPermission', role, permission });
+    return change(run, { $case: 'grantPermission', value: { role, permission } });
   },
   'role revoke': (run: Run, role = '', key = '') => {
-    return change(run, { kind: 'revokePermission', role, range: rangeOfNames(namesOf(run, key)) });
+    const permission = rangeOfNames(namesOf(run, key));
+    return change(run, { $case: 'revokePermission', value: { role, permission } });
   },
-  'role delete': (run: Run, role = '') => change(run, { kind: 'deleteRole', role }),
+  'role delete': (run: Run, role = '') => change(run, { $case: 'deleteRole', value: role }),
   'role list': listRoles,
 
   'auth enable': enable,
-  'auth disable': (run: Run) => change(run, { kind: 'disable' }),
+  'auth disable': (run: Run) => change(run, { $case: 'disable', value: {} }),
   'auth status': async (run: Run) => {
     const { isEnabled } = await report(run);
     if (run.context.json) printJson({ enabled: isEnabled });
@@ -119,7 +121,8 @@ function namesOf({ flags }: Run, argument: string): Names {
 /** Sets the password of a file. Without a file, it makes one and prints it. */
 async function withPassword(
   run: Run,
-  { kind, user }: { readonly kind: 'addUser' | 'setPassword'; readonly user: string },
+  $case: 'addUser' | 'setPassword',
+  user: string,
 ): Promise<void> {
   const file = run.flags.passwordFile;
   const password = file === undefined ? randomBytes(16).toString('hex') : await read(run, file);
@@ -129,7 +132,7 @@ async function withPassword(
       else reject(result);
     });
   });
-  await change(run, { kind, user, hash });
+  await change(run, { $case, value: { user, hash } });
   if (file !== undefined) return;
   if (run.context.json) printJson({ user, password });
   else print(`password of ${printable(user)}, shown only now: ${password}`);
@@ -144,10 +147,10 @@ async function read({ flags }: Run, file: string): Promise<string> {
 async function enable(run: Run): Promise<void> {
   const { users } = await report(run);
   if (!users.some(({ name }) => name === 'root')) {
-    await withPassword(run, { kind: 'addUser', user: 'root' });
+    await withPassword(run, 'addUser', 'root');
   }
-  await change(run, { kind: 'grantRole', user: 'root', role: 'root' });
-  await change(run, { kind: 'enable', tokenKey: newTokenKey() });
+  await change(run, { $case: 'grantRole', value: { user: 'root', role: 'root' } });
+  await change(run, { $case: 'enable', value: {} });
   const { secret, tls } = await credentialsOf(run.flags);
   if (secret !== undefined || tls !== undefined) return;
   process.stderr.write('without a secret, anyone can join the cluster: see quorate secret new\n');
@@ -155,8 +158,17 @@ async function enable(run: Run): Promise<void> {
 
 async function listUsers(run: Run): Promise<void> {
   const { users } = await report(run);
-  if (run.context.json) return users.forEach(printJson);
-  const hasLimits = users.some(({ limits }) => limits !== undefined);
+  if (run.context.json) {
+    for (const { limits, storedBytes, ...user } of users) {
+      printJson({
+        ...user,
+        ...(limits && { limits }),
+        ...(storedBytes !== null && { storedBytes }),
+      });
+    }
+    return;
+  }
+  const hasLimits = users.some(({ limits }) => limits !== null);
   const rows = users.map((user) => {
     const cells = [user.name, user.hasPassword ? 'password' : 'certificate', user.roles.join(', ')];
     return [...cells.map(printable), ...(hasLimits ? [limitsText(user)] : [])];
@@ -192,11 +204,17 @@ async function listRoles(run: Run): Promise<void> {
 
 function shown(permission: Permission): Record<'access' | 'on', string> & Record<string, string> {
   const access = permission.access.toLowerCase();
-  const names = namesOfRange(permission);
+  const { key, end } = permission;
+  const space = spaces.find((each) => each === permission.space);
+  const names = namesOfRange({ key, end, ...(space && { space }) });
   if (names !== null) {
     const name = names.name.length === 0 ? '' : shownKey(names.name);
     return { access, on: names.on, [names.isPrefix ? 'prefix' : 'name']: name };
   }
-  const { space: on = 'keys', key, end } = permission;
-  return { access, on, from: shownKey(key), ...(end?.length && { to: shownKey(end) }) };
+  return {
+    access,
+    on: space ?? 'keys',
+    from: shownKey(key),
+    ...(end?.length && { to: shownKey(end) }),
+  };
 }

@@ -5,17 +5,15 @@
  * call turns the reply into its result.
  */
 
-import { QuorateError } from '../../base/errors.js';
+import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
-import { type Order, withTag } from '../../machine/commands/built-commands.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
-import type { ClientReply } from '../../wire/client/client-messages.js';
-import { encodeCommand } from '../../wire/log/command-codec.js';
+import type { Decoded, Writable } from '../../grpc/protobuf.js';
+import { type ApiMethod, callOf, type EncodedCall } from '../../wire/client/api.js';
+import type { Consistency } from '../../wire/client/client-messages.js';
 import type { ClientCore } from '../core.js';
-import type { DoneReply, SharedRecord, Work } from '../link/backlog.js';
-import type { Question, RequestLimits } from '../link/requests.js';
-
-type ReplyOf<Type extends ClientReply['type']> = Extract<ClientReply, { readonly type: Type }>;
+import { lengthOf, type SharedRecord } from '../link/backlog.js';
+import type { RequestLimits } from '../link/requests.js';
 
 /** Time limit and abort signal of a call. */
 export interface CallLimits {
@@ -24,12 +22,19 @@ export interface CallLimits {
 }
 
 /** A write with its checked arguments. */
-export interface Write<T> {
-  readonly order: Order | SharedRecord;
+export interface Write<Request, Response, T> {
+  readonly request: Writable<Request>;
+  /** The same as an append that may share its command with others. @default it may not */
+  readonly shared?: SharedRecord;
   readonly options: CallLimits;
-  /** Turns the reply into a result, or an error to reject with; null: it is no reply to this
-   * order. */
-  readonly result: (reply: DoneReply, place: number) => T | QuorateError | null;
+  /** Turns the response into a result. @param place of a shared record in its command */
+  readonly result: (response: Decoded<Response>, place: number) => T;
+}
+
+/** The options of a request outside the session. See `Question` for the last two. */
+export interface AskOptions extends CallLimits {
+  readonly consistency?: Consistency;
+  readonly removes?: string;
 }
 
 export abstract class Caller {
@@ -47,17 +52,19 @@ export abstract class Caller {
     return this.core.binding.clusterId;
   }
 
-  /** Repeats a request until it is answered. Resolves with the reply of `type`. @internal */
-  protected async ask<Type extends ClientReply['type']>(
-    question: Question,
-    type: Type,
-    options: CallLimits,
-  ): Promise<ReplyOf<Type>> {
-    const isLinearizable = 'consistency' in question && question.consistency === 'linearizable';
-    const limits = this.#begin(options, isLinearizable);
-    const reply = await this.core.requests.ask(question, limits);
-    if (reply.type !== type) throw strange(reply.type);
-    return reply as ReplyOf<Type>;
+  /** Repeats a request until it is answered. @internal */
+  protected async ask<Request, Response>(
+    method: ApiMethod<Request, Response>,
+    request: NoInfer<Writable<Request>>,
+    options: AskOptions,
+  ): Promise<Decoded<Response>> {
+    const { consistency, removes } = options;
+    const freshness =
+      typeof consistency === 'object' ? consistency : { stale: consistency === 'stale' };
+    const call = limited(callOf(method, Object.assign({}, request, freshness)), 'BAD_REQUEST');
+    const limits = this.#begin(options, consistency === 'linearizable');
+    const response = await this.core.requests.ask({ ...call, consistency, removes }, limits);
+    return response as Decoded<Response>;
   }
 
   /**
@@ -67,18 +74,22 @@ export abstract class Caller {
    * @param make reads the arguments, or throws what is wrong with them
    * @internal
    */
-  protected write<T>(make: () => Write<T>): Promise<T> {
+  protected write<Request, Response, T>(
+    method: ApiMethod<Request, Response>,
+    make: () => Write<NoInfer<Request>, NoInfer<Response>, T>,
+  ): Promise<T> {
     try {
-      const { order, options, result } = make();
-      const work = order.op === 'record' ? order : orderBytes(order);
+      const { request, shared, options, result } = make();
+      const work = shared ?? limited(callOf(method, request), 'TOO_LARGE');
       const limits = this.#begin(options, true, lengthOf(work));
       return new Promise((resolve, reject) => {
         const waiter = {
-          resolve: (reply: DoneReply, place: number) => {
-            const made = result(reply, place);
-            if (made === null) reject(strange(reply.kind));
-            else if (made instanceof QuorateError) reject(made);
-            else resolve(made);
+          resolve: (response: Decoded<Response>, place: number) => {
+            try {
+              resolve(result(response, place));
+            } catch (error) {
+              reject(error);
+            }
           },
           reject,
           watch: null,
@@ -120,23 +131,16 @@ export function remainingLimits(core: ClientCore, limits: CallLimits): () => Cal
 
 const closedText = 'this client is closed, and nothing was done: connect again';
 
-function lengthOf(work: Work): number {
-  return work instanceof Uint8Array ? work.length : work.record.length;
-}
-
 /** The error for a reply that does not match the request. */
 export function strange(what: string): QuorateError {
   const message = `the server sent an unexpected reply: "${what}"`;
   return new QuorateError('BAD_REQUEST', message);
 }
 
-/** Encodes a command, with room for its session tag. @throws QuorateError TOO_LARGE */
-function orderBytes(order: Order): Uint8Array {
-  try {
-    return encodeCommand(withTag(order));
-  } catch (error) {
-    // All other errors were found when the arguments were read.
-    if (!(error instanceof WireError)) throw error;
-    throw new QuorateError('TOO_LARGE', `the write cannot be sent: ${error.message}`);
-  }
+/** Returns a call. @throws QuorateError with this code if it is too large */
+function limited(call: EncodedCall, code: ErrorCode): EncodedCall {
+  const { length } = call.request;
+  if (length <= commandBytesMax) return call;
+  const message = `the request cannot be sent: it has ${length} bytes, and may have ${commandBytesMax}`;
+  throw new QuorateError(code, message);
 }

@@ -13,13 +13,15 @@ import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
-import type { Consume, GroupName, RecordRetry } from '../../machine/commands/group-commands.js';
-import type { KeyOp } from '../../machine/commands/key-commands.js';
+import type { ConsumeRequest } from '../../generated/quorate/v1/quorate.js';
+import type { Writable } from '../../grpc/protobuf.js';
+import type { GroupName, RecordRetry } from '../../machine/commands/group-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { jobTakes } from '../arguments.js';
 import { isFinal } from '../link/routing.js';
 import type { Job, JobHandler, RetryOptions } from '../types/group-shapes.js';
 import type { KeyAction } from '../types/key-shapes.js';
+import type { Op } from './key-ops.js';
 import type { Lease } from './lease.js';
 
 /** A consumer holds as many records in advance as its handlers have finished in this time. So fast
@@ -47,11 +49,11 @@ export interface ConsumerSettings extends GroupName {
 export interface ConsumerDeps {
   readonly clock: Clock;
   readonly lease: Lease;
-  consume(command: Omit<Consume, 'op' | 'tag'>): Promise<Delivered>;
+  consume(request: Writable<ConsumeRequest>): Promise<Delivered>;
   /** Reads consecutive records, at least one, of the stream that existed at a log entry. */
   read(from: number, limit: number, existedAt: number): Promise<readonly StreamRecord[]>;
   /** Executes operations in one transaction. */
-  write(ops: readonly KeyOp[]): Promise<unknown>;
+  write(ops: readonly Op[]): Promise<unknown>;
   /** Calls `then` once, when the group may have a record. @returns a function that cancels it. */
   wait(then: (error?: unknown) => void): () => void;
 }
@@ -158,17 +160,11 @@ export class Consumer {
   }
 
   /** For Delivery only. Resolves when the acknowledgement is committed. */
-  acknowledge(seq: number, ops: readonly KeyOp[]): Promise<void> {
+  acknowledge(seq: number, ops: readonly Op[]): Promise<void> {
     if (ops.length === 0) return this.#report(this.#results.acknowledged, seq);
     const { stream, group } = this.#settings;
-    const acknowledge = {
-      op: 'acknowledge',
-      stream,
-      group,
-      lease: this.#deps.lease.id,
-      seq,
-    } as const;
-    return this.#deps.write([acknowledge, ...ops]).then(() => {});
+    const value = { stream, group, lease: this.#deps.lease.id, seqs: [seq] };
+    return this.#deps.write([{ op: { $case: 'acknowledge', value } }, ...ops]).then(() => {});
   }
 
   /** For Delivery only. @param delayMillis undefined: the delay doubles with each delivery */
@@ -206,7 +202,10 @@ export class Consumer {
     try {
       const { data, key } = delivery;
       if (delivery.deliveries <= deliveriesMax) await this.#handler(delivery);
-      else await delivery.commit([{ op: 'append', stream, records: [data], ...(key && { key }) }]);
+      else
+        await delivery.commit([
+          { op: { $case: 'append', value: { stream, records: [data], key } } },
+        ]);
     } catch (error) {
       failure = { error };
     }
@@ -435,7 +434,7 @@ class Delivery implements Job {
   }
 
   /** The same as `ack`, with checked operations. */
-  commit(ops: readonly KeyOp[]): Promise<void> {
+  commit(ops: readonly Op[]): Promise<void> {
     const outcome = this.#consumer.acknowledge(this.seq, ops);
     this.#outcome = outcome;
     if (ops.length === 0) this.#consumer.hurry();

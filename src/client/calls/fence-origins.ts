@@ -6,8 +6,11 @@
  * Invariant: after a successful append, the same token is only sent for the same stream.
  */
 
-import type { Reply } from '../../machine/commands/commands.js';
-import type { KeyOp, KeyResult } from '../../machine/commands/key-commands.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Writable } from '../../grpc/protobuf.js';
+
+type Append = Writable<v1.AppendRequest>;
+type Txn = Writable<v1.TxnRequest>;
 
 /** The last tokens that a stream has accepted, and the entry of that append. */
 interface Origin {
@@ -20,38 +23,42 @@ interface Origin {
 export class FenceOrigins {
   readonly #origins = new Map<string, Origin>();
 
-  /** Adds the origin to the appends of an operation, unless they name a stream's id or bring
-   * another token: then the writer has taken over anew. */
-  tied<Op extends KeyOp>(op: Op): Op {
-    if (this.#origins.size === 0) return op;
-    if (op.op === 'txn') {
-      const [success, failure] = [op.success, op.failure].map((ops) =>
-        ops.map((one) => this.tied(one)),
-      );
-      return { ...op, success, failure };
-    }
-    if (op.op !== 'append' || op.conditions === undefined) return op;
-    const { fence, view, existedAt } = op.conditions;
-    const origin = this.#origins.get(op.stream);
-    if (origin === undefined || existedAt !== undefined) return op;
-    const isOld =
-      fence === null ? view !== null && view === origin.view : fence <= (origin.fence ?? 0);
-    return isOld ? { ...op, conditions: { ...op.conditions, existedAt: origin.index } } : op;
+  /** Adds the origin to an append, unless it names a stream's id or brings another token: then the
+   * writer has taken over anew. */
+  tied(append: Append): Append {
+    const { stream = '', fencingToken: fence, view, streamId } = append;
+    const origin = this.#origins.get(stream);
+    if (origin === undefined || streamId !== undefined) return append;
+    const isOld = fence === undefined ? view === origin.view : fence <= (origin.fence ?? 0);
+    return isOld ? { ...append, streamId: origin.index } : append;
   }
 
-  /** Notes the appends of an operation that has succeeded in an entry. */
-  accepted(op: KeyOp, result: KeyResult | Reply, index: number): void {
-    if (op.op === 'txn' && result.kind === 'txn') {
-      const ops = result.succeeded ? op.success : op.failure;
-      for (const [at, inner] of result.results.entries()) {
-        // A repeated idempotency key may bring the results of another transaction.
-        if (at < ops.length) this.accepted(ops[at] as KeyOp, inner, index);
-      }
+  /** The same for all appends of a transaction. */
+  tiedIn(txn: Txn): Txn {
+    if (this.#origins.size === 0) return txn;
+    const tied = (one: Writable<v1.Op>): Writable<v1.Op> => {
+      const { op } = one;
+      if (op?.$case === 'txn') return { op: { ...op, value: this.tiedIn(op.value) } };
+      return op?.$case === 'append' ? { op: { ...op, value: this.tied(op.value) } } : one;
+    };
+    return { ...txn, success: txn.success?.map(tied), failure: txn.failure?.map(tied) };
+  }
+
+  /** Notes the appends of a transaction that has succeeded in an entry. */
+  acceptedIn(txn: Txn, { succeeded, results }: v1.TxnResponse, index: number): void {
+    const ops = (succeeded ? txn.success : txn.failure) ?? [];
+    // A repeated idempotency key may bring the results of another transaction.
+    for (const [at, { result }] of results.entries()) {
+      const op = ops[at]?.op;
+      if (op?.$case === 'append') this.accepted(op.value, index);
+      if (op?.$case === 'txn' && result?.$case === 'txn')
+        this.acceptedIn(op.value, result.value, index);
     }
-    if (op.op !== 'append') return;
-    const { stream, conditions } = op;
-    const { fence = null, view = null } = conditions ?? {};
-    if (fence === null && view === null) return;
+  }
+
+  /** The same for one append. */
+  accepted({ stream = '', fencingToken: fence, view }: Append, index: number): void {
+    if (fence === undefined && view === undefined) return;
     const known = this.#origins.get(stream);
     this.#origins.set(stream, {
       fence: fence ?? known?.fence ?? null,

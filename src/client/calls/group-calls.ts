@@ -7,9 +7,10 @@ import { QuorateError } from '../../base/errors.js';
 import { counterMax, leaseTtlMillisDefault, streamNameBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
+import { methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
-import type { DoneReply } from '../link/backlog.js';
 import { AbortWatch, FirstAbort } from '../support/abort.js';
+import { recordOf } from '../support/messages.js';
 import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
 import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
 import { strange } from './caller.js';
@@ -17,7 +18,6 @@ import {
   Consumer,
   type ConsumerDeps,
   type ConsumerSettings,
-  type Delivered,
   isTemporary,
   type RunningHandlers,
 } from './consumer.js';
@@ -64,7 +64,12 @@ export abstract class GroupCalls extends LockCalls {
     while (!signal.aborted) {
       await this.#withLease({ ttlMillis, signal }, async (lease) => {
         const deps = this.#depsOf(settings, lease);
-        const create = { ...settings, ...nothing, lease: lease.id, createAt };
+        const create = {
+          stream: settings.stream,
+          group: settings.group,
+          lease: lease.id,
+          createAt,
+        };
         if (createAt !== null) await deps.consume(create);
         createAt = null;
         if (!signal.aborted) await this.#keep(new Consumer(settings, run, handlers, deps), signal);
@@ -92,8 +97,7 @@ export abstract class GroupCalls extends LockCalls {
    */
   async groups(options?: StreamReadOptions): Promise<readonly GroupState[]> {
     const read = takes.groups.options(options);
-    const { stream, consistency } = read;
-    return (await this.ask({ type: 'groups', stream, consistency }, 'groups', read)).groups;
+    return (await this.ask(methods.listGroups, read, read)).groups;
   }
 
   /**
@@ -104,11 +108,10 @@ export abstract class GroupCalls extends LockCalls {
    * await client.deleteGroup('workers', { stream: 'jobs' });
    */
   deleteGroup(group: string, options?: StreamOptions): Promise<void> {
-    return this.write(() => {
+    return this.write(methods.deleteGroup, () => {
       const read = takes.deleteGroup.options(options);
-      const name = { stream: read.stream, group: takes.deleteGroup.group(group) };
-      const result = ({ kind }: DoneReply) => (kind === 'groupDeleted' ? undefined : null);
-      return { order: { op: 'deleteGroup', ...name }, options: read, result };
+      const request = { stream: read.stream, group: takes.deleteGroup.group(group) };
+      return { request, options: read, result: () => undefined };
     });
   }
 
@@ -154,20 +157,24 @@ export abstract class GroupCalls extends LockCalls {
     return {
       clock: this.core.clock,
       lease,
-      consume: (command) =>
-        this.write(() => ({ order: { ...command, op: 'consume' }, options: limits, result })),
-      write: (success) => {
-        const order = { op: 'txn', compares: [], success, failure: [] } as const;
-        return this.write(() => ({ order, options: defaultLimits, result: (reply) => reply }));
-      },
-      read: async (seq, limit, existedAt) => {
+      consume: (request) =>
+        this.write(methods.consume, () => ({ request, options: limits, result: (done) => done })),
+      write: (success) =>
+        this.write(methods.txn, () => ({
+          request: { success },
+          options: defaultLimits,
+          result: () => null,
+        })),
+      read: async (seq, limit, streamId) => {
         // The server has applied the delivery, and so the records: the read needs no leader.
-        const range = { from: { seq }, backwards: false, limit, bytesMax: 0, existedAt };
-        const question = { type: 'read', stream, range, consistency: 'stale' } as const;
-        const { records } = await this.ask(question, 'records', limits);
+        const request = { stream, fromSeq: seq, limit, streamId };
+        const { records } = await this.ask(methods.read, request, {
+          ...limits,
+          consistency: 'stale',
+        });
         lease.signal.throwIfAborted();
         if (records[0]?.seq !== seq) throw strange(`no record ${seq}`);
-        return records;
+        return records.map(recordOf);
       },
       wait: (then) => {
         this.begin();
@@ -186,12 +193,6 @@ async function until(signal: AbortSignal, begin: (done: () => void) => unknown):
     begin(resolve);
   });
   watch?.stop();
-}
-
-const nothing = { acknowledged: [], returned: [], retries: [], trims: false, limit: 0 };
-
-function result(reply: DoneReply): Delivered | null {
-  return reply.kind === 'delivered' ? reply : null;
 }
 
 function settingsOf(read: ReturnType<typeof takes.consume.options>): ConsumerSettings {

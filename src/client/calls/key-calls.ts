@@ -1,31 +1,17 @@
 /**
  * The client's calls about the key-value store: their requests and defaults. key-ops.ts turns the
- * arguments into operations.
+ * arguments into requests.
  */
 
 import { QuorateError } from '../../base/errors.js';
-import {
-  conditional,
-  fenced,
-  fenceLost,
-  once,
-  restOf,
-  resultOf,
-} from '../../machine/commands/built-commands.js';
-import {
-  type AddResult,
-  type DeleteRangeResult,
-  isReadOnly,
-  type KeyValue,
-  type PutResult as PutOutcome,
-  type RangeOp,
-  sequentialKey,
-  type TxnResult,
-} from '../../machine/commands/key-commands.js';
-import type { Consistency } from '../../wire/client/client-messages.js';
+import { keyAnswerBytesMax } from '../../base/limits.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../grpc/protobuf.js';
+import type { KeyValue } from '../../machine/commands/key-commands.js';
+import { methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
-import type { DoneReply } from '../link/backlog.js';
 import type { WatchPlan } from '../readers/watch.js';
+import { keyValueOf, txnResultOf } from '../support/messages.js';
 import type { CallOptions, Data } from '../types/calls.js';
 import type {
   AddOptions,
@@ -48,16 +34,11 @@ import type {
   Watch,
   WatchOptions,
 } from '../types/key-shapes.js';
-import { type CallLimits, strange } from './caller.js';
+import type { AskOptions } from './caller.js';
 import { InitialWatch, type WatchedKeys } from './initial-watch.js';
-import { addOp, anyRange, putOp, rangeOp, watchRequest } from './key-ops.js';
+import { isReadOnly, putRequest, watchRequest } from './key-ops.js';
 import { liveMapOf } from './live-map.js';
 import { StreamCalls } from './stream-calls.js';
-
-/** Limits and consistency of a read. */
-interface Asking extends CallLimits {
-  readonly consistency: Consistency;
-}
 
 /** Calls about the key-value store. */
 export abstract class KeyCalls extends StreamCalls {
@@ -71,12 +52,9 @@ export abstract class KeyCalls extends StreamCalls {
    * if (pair !== null) console.log(new TextDecoder().decode(pair.value), pair.modRevision);
    */
   async get(key: Data, options?: GetOptions): Promise<KeyValue | null> {
-    const one = { key: takes.get.key(key), end: null };
+    const one = takes.get.key(key);
     const read = takes.get.options(options);
-    const { keys } = await this.#range(
-      rangeOp(one, { ...anyRange, revision: read.revision }),
-      read,
-    );
+    const { keys } = await this.#range({ key: one, revision: read.revision }, read);
     return keys[0] ?? null;
   }
 
@@ -89,7 +67,7 @@ export abstract class KeyCalls extends StreamCalls {
    */
   async range(keys: Keys, options?: RangeOptions): Promise<RangeRead> {
     const read = takes.range.options(options);
-    return await this.#range(rangeOp(takes.range.keys(keys), read), read);
+    return await this.#range({ ...read, ...takes.range.keys(keys), singlePage: true }, read);
   }
 
   /**
@@ -103,9 +81,9 @@ export abstract class KeyCalls extends StreamCalls {
    */
   rangeAll(keys: Keys, options?: RangeOptions): AsyncGenerator<KeyValue, void, undefined> {
     const read = takes.rangeAll.options(options);
-    const op = rangeOp(takes.rangeAll.keys(keys), read);
+    const request = { ...read, ...takes.rangeAll.keys(keys) };
     this.begin();
-    return this.#pages(op, read);
+    return this.#pages(request, read);
   }
 
   /**
@@ -119,11 +97,14 @@ export abstract class KeyCalls extends StreamCalls {
    * await client.put('config/colour', 'red', { expectedModRevision: revision });
    */
   put(key: Data, value: Data | null, options?: PutOptions): Promise<PutResult> {
-    return this.write(() => {
+    return this.write(methods.put, () => {
       const read = takes.put.options(options);
-      const op = putOp(takes.put.key(key), takes.put.value(value), read);
-      const write = fenced(conditional(op, read.expectedModRevision), read.fence);
-      return { order: once(write, read, 'put', op.key), options: read, result: wasPut };
+      const { fence, expectedModRevision: expectModRevision, idempotencyKey } = read;
+      const request = putRequest(takes.put.key(key), takes.put.value(value), read);
+      if ((fence ?? expectModRevision ?? idempotencyKey) !== undefined) {
+        Object.assign(request, { fence, expectModRevision }, idempotencyOf(read));
+      }
+      return { request, options: read, result: wasPut };
     });
   }
 
@@ -137,11 +118,16 @@ export abstract class KeyCalls extends StreamCalls {
    * const callsThisSecond = await client.add('calls/ann', 1, { ttlMillis: 1000 });
    */
   add(key: Data, amount: number, options?: AddOptions): Promise<number> {
-    return this.write(() => {
+    return this.write(methods.add, () => {
       const read = takes.add.options(options);
-      const op = addOp(takes.add.key(key), takes.add.amount(amount), read.ttlMillis);
-      const order = once(fenced(op, read.fence), read, 'add', op.key);
-      return { order, options: read, result: wasAdded };
+      const what = { key: takes.add.key(key), amount: takes.add.amount(amount) };
+      const request = {
+        ...what,
+        ttlMillis: read.ttlMillis,
+        fence: read.fence,
+        ...idempotencyOf(read),
+      };
+      return { request, options: read, result: ({ value }) => value };
     });
   }
 
@@ -155,13 +141,14 @@ export abstract class KeyCalls extends StreamCalls {
    */
   putSequential(prefix: Data, value: Data, options?: SequentialOptions): Promise<SequentialResult> {
     const { putSequential } = takes;
-    return this.write(() => {
+    return this.write(methods.put, () => {
       const read = putSequential.options(options);
-      const begin = putSequential.prefix(prefix);
-      const op = putOp(begin, putSequential.value(value), { ...read, prevKv: false });
-      const write = fenced({ ...op, sequential: true }, read.fence);
-      const order = once(write, read, 'putSequential', begin);
-      return { order, options: read, result: wasSequential(begin) };
+      const put = putRequest(putSequential.prefix(prefix), putSequential.value(value), read);
+      return {
+        request: { ...put, sequential: true, fence: read.fence, ...idempotencyOf(read) },
+        options: read,
+        result: ({ key, revision, index, term }) => ({ key, revision, index, term }),
+      };
     });
   }
 
@@ -173,12 +160,11 @@ export abstract class KeyCalls extends StreamCalls {
    * const { count } = await client.delete({ prefix: 'sessions/' });
    */
   delete(keys: Keys, options?: DeleteOptions): Promise<DeleteResult> {
-    return this.write(() => {
+    return this.write(methods.delete, () => {
       const read = takes.delete.options(options);
-      const { prevKv, expectedModRevision, fence } = read;
-      const op = { op: 'deleteRange', ...takes.delete.keys(keys), prevKv } as const;
-      const order = fenced(conditional(op, expectedModRevision), fence);
-      return { order, options: read, result: wasDeleted };
+      const { prevKv, expectedModRevision: expectModRevision, fence } = read;
+      const request = { ...takes.delete.keys(keys), prevKv, expectModRevision, fence };
+      return { request, options: read, result: wasDeleted };
     });
   }
 
@@ -195,30 +181,18 @@ export abstract class KeyCalls extends StreamCalls {
    */
   async txn(transaction: Transaction, options?: TransactionOptions): Promise<TransactionResult> {
     const read = takes.txn.options(options);
-    const { fence } = read;
-    const txn = takes.txn.transaction(transaction);
-    const order = this.fenceOrigins.tied(fenced(txn, fence));
-    if (!isReadOnly(order)) {
-      const result = (reply: DoneReply) => {
-        this.fenceOrigins.accepted(order, reply, reply.index);
-        return fence === undefined ? wasTransaction(reply) : wasFenced(reply);
-      };
-      return await this.write(() => ({
-        order: once(order, read, 'txn', ''),
-        options: read,
-        result,
-      }));
-    }
+    const txn = this.fenceOrigins.tiedIn(takes.txn.transaction(transaction));
+    const request = { ...txn, fence: read.fence };
     // It changes nothing, so it needs no log entry.
-    const question = { type: 'readKeys', op: order, consistency: read.consistency } as const;
-    const { result, revision } = await this.ask(question, 'keysRead', read);
-    if (result.kind !== 'txn') throw strange(result.kind);
-    const { succeeded, results } = result;
-    if (fence === undefined) return { succeeded, results, revision };
-    const reported = reportedFenced(result, revision);
-    if (reported === null || reported instanceof QuorateError)
-      throw reported ?? strange(result.kind);
-    return reported;
+    if (isReadOnly(txn)) return wasTransaction(await this.ask(methods.txn, request, read));
+    return await this.write(methods.txn, () => ({
+      request: { ...request, ...idempotencyOf(read) },
+      options: read,
+      result: (response) => {
+        this.fenceOrigins.acceptedIn(txn, response, response.index);
+        return wasTransaction(response);
+      },
+    }));
   }
 
   /**
@@ -230,17 +204,20 @@ export abstract class KeyCalls extends StreamCalls {
    * await client.compact(revision);
    */
   compact(revision: number, options?: CallOptions): Promise<CompactResult> {
-    return this.write(() => {
-      const order = { op: 'compactKeys', revision: takes.compact.revision(revision) } as const;
-      return { order, options: takes.compact.options(options), result: wasCompacted };
+    return this.write(methods.compact, () => {
+      const request = { revision: takes.compact.revision(revision) };
+      return { request, options: takes.compact.options(options), result: (done) => done };
     });
   }
 
   /** Continues far above a revision of etcd, for `quorate mirror`. @internal */
   skipRevisions(revision: number, options?: CallOptions): Promise<CompactResult> {
-    return this.write(() => {
-      const order = { op: 'skipRevisions', revision } as const;
-      return { order, options: takes.compact.options(options), result: wasCompacted };
+    return this.write(methods.skipRevisions, () => {
+      return {
+        request: { revision },
+        options: takes.compact.options(options),
+        result: (done) => done,
+      };
     });
   }
 
@@ -256,9 +233,9 @@ export abstract class KeyCalls extends StreamCalls {
    */
   watch(options: WatchOptions): Watch {
     const read = takes.watch.options(options);
-    const { progressMillis, signal } = read;
+    const { revision, progressMillis, signal } = read;
     const request = watchRequest(read);
-    const plan = { request, progressMillis, signal };
+    const plan = { request, revision, progressMillis, signal };
     if (read.initial) return this.#initialWatch(plan, null);
     this.begin();
     return this.core.watches.start(plan);
@@ -275,13 +252,13 @@ export abstract class KeyCalls extends StreamCalls {
   async liveMap(options: LiveMapOptions): Promise<LiveMap> {
     const { prefix, timeoutMillis, signal } = takes.liveMap.options(options);
     const request = watchRequest(takes.watch.options({ prefix }));
-    const plan = { request, progressMillis: 0, signal };
+    const plan = { request, revision: 0, progressMillis: 0, signal };
     return await liveMapOf(this.#initialWatch(plan, { timeoutMillis }));
   }
 
   #initialWatch(plan: WatchPlan, first: WatchedKeys['first']): Watch {
     const { request } = plan;
-    const { key, end, previous } = request;
+    const { key, prefix, end, previous = false } = request;
     this.begin();
     return new InitialWatch({
       client: this.core,
@@ -290,108 +267,72 @@ export abstract class KeyCalls extends StreamCalls {
       first,
       read: async (limits) => {
         const { revision } = await this.txn({}, limits);
-        const op = rangeOp({ key, end }, { ...anyRange, revision });
-        return { revision, pairs: this.#pages(op, takes.range.options(limits)) };
+        const all = { key, prefix, end, revision };
+        return { revision, pairs: this.#pages(all, takes.range.options(limits)) };
       },
       watch: (revision, signal) => {
         this.begin();
-        return this.core.watches.start({ ...plan, request: { ...request, revision }, signal });
+        return this.core.watches.start({ ...plan, revision, signal });
       },
     });
   }
 
-  async *#pages(first: RangeOp, how: Asking): AsyncGenerator<KeyValue, void, undefined> {
-    let op: RangeOp = { ...first, page: 'first' };
+  async *#pages(
+    first: Writable<v1.GetRequest>,
+    how: AskOptions,
+  ): AsyncGenerator<KeyValue, void, undefined> {
+    let request = first;
     let cluster: string | null = null;
     for (;;) {
-      const page = await this.#range(op, how);
+      const page = await this.#range(request, how);
       cluster ??= this.clusterId;
       if (cluster !== this.clusterId) {
         // In another cluster, the same revision may be another state.
-        const message = `revision ${op.revision} belongs to the former cluster ${cluster}`;
+        const message = `revision ${request.revision} belongs to the former cluster ${cluster}`;
         throw new QuorateError('COMPACTED', `${message}: start again`);
       }
+      // A copy, because the program may change the keys that it gets.
+      const after = page.keys.at(-1)?.key.slice();
       yield* page.keys;
-      if (!page.more) return;
+      const { limit = 0, revision = 0, sortBy = 'key' } = request;
+      if (!page.more || after === undefined || limit === page.keys.length) return;
+      if (sortBy !== 'key') {
+        const message = 'keys that are not sorted by key must fit one reply: give a limit';
+        throw new QuorateError('TOO_LARGE', message);
+      }
       // All pages are of the revision of the first one.
-      const rest = restOf({ ...op, revision: op.revision || page.revision }, page.keys);
-      if (rest === null) return;
-      op = rest;
+      const rest = { after, limit: limit && limit - page.keys.length };
+      request = { ...request, ...rest, revision: revision || page.revision };
     }
   }
 
-  async #range(op: RangeOp, how: Asking): Promise<RangeRead> {
-    const question = { type: 'readKeys', op, consistency: how.consistency } as const;
-    const { result, revision } = await this.ask(question, 'keysRead', how);
-    if (result.kind !== 'range') throw strange(result.kind);
-    return { keys: result.keys, more: result.more, count: result.count, revision };
+  async #range(request: Writable<v1.GetRequest>, how: AskOptions): Promise<RangeRead> {
+    const found = await this.ask(methods.get, { ...request, bytesMax: keyAnswerBytesMax }, how);
+    const { keys, more, count, currentRevision: revision } = found;
+    return { keys: keys.map(keyValueOf), more, count, revision };
   }
 }
 
-/** The revision and log position of a write. */
-type Place = Pick<PutResult, 'revision' | 'index' | 'term'>;
-
-/** The result of a put; an error if its condition did not hold; null for a reply of another kind.
- * The same applies below. */
-function wasPut(reply: DoneReply): PutResult | QuorateError | null {
-  const done = resultOf<PutOutcome>(reply, 'put');
-  if (done === null || done instanceof QuorateError) return done;
-  const { createRevision, version, prevKv } = done;
-  const { revision, index, term } = placeOf(reply);
-  return { revision, index, term, createRevision, version, prevKv };
+function idempotencyOf({
+  idempotencyKey,
+  idempotencyMillis,
+}: {
+  readonly idempotencyKey: string | undefined;
+  readonly idempotencyMillis: number;
+}) {
+  return idempotencyKey === undefined ? {} : { idempotencyKey, idempotencyMillis };
 }
 
-function wasAdded(reply: DoneReply): number | QuorateError | null {
-  const done = resultOf<AddResult>(reply, 'added');
-  return done === null || done instanceof QuorateError ? done : done.value;
+function wasPut(response: v1.PutResponse): PutResult {
+  const { revision, index, term, createRevision, version, prevKv } = response;
+  return { revision, index, term, createRevision, version, prevKv: prevKv && keyValueOf(prevKv) };
 }
 
-function wasDeleted(reply: DoneReply): DeleteResult | QuorateError | null {
-  const done = resultOf<DeleteRangeResult>(reply, 'deleted');
-  if (done === null || done instanceof QuorateError) return done;
-  return { ...placeOf(reply), count: done.count, prevKvs: done.prevKvs };
+function wasDeleted({ revision, index, term, count, prevKvs }: v1.DeleteResponse): DeleteResult {
+  return { revision, index, term, count, prevKvs: prevKvs.map(keyValueOf) };
 }
 
-/** @param prefix the beginning of the key */
-function wasSequential(prefix: Uint8Array) {
-  return (reply: DoneReply): SequentialResult | QuorateError | null => {
-    const done = wasPut(reply);
-    if (done === null || done instanceof QuorateError) return done;
-    const { revision, index, term } = done;
-    return { key: sequentialKey(prefix, revision), revision, index, term };
-  };
-}
-
-function wasTransaction(reply: DoneReply): TransactionResult | null {
-  return reply.kind === 'txn' ? reported(reply, reply.revision) : null;
-}
-
-/** @param txn the transaction without its fence */
-function wasFenced(reply: DoneReply): TransactionResult | QuorateError | null {
-  return reply.kind === 'txn' ? reportedFenced(reply, reply.revision) : null;
-}
-
-/** Removes the fence from the result of a transaction. */
-function reportedFenced(
-  { succeeded, results }: TxnResult,
-  revision: number,
-): TransactionResult | QuorateError | null {
-  if (!succeeded) return fenceLost();
-  const [inner] = results;
-  return inner?.kind === 'txn' ? reported(inner, revision) : null;
-}
-
-function reported({ succeeded, results }: TxnResult, revision: number): TransactionResult {
-  return { succeeded, results, revision };
-}
-
-function wasCompacted(reply: DoneReply): CompactResult | null {
-  if (reply.kind !== 'compacted') return null;
-  const { revision, index, term } = reply;
-  return { revision, index, term };
-}
-
-function placeOf(reply: DoneReply): Place {
-  const revision = 'revision' in reply ? reply.revision : 0;
-  return { revision, index: reply.index, term: reply.term };
+function wasTransaction(response: Decoded<v1.TxnResponse>): TransactionResult {
+  const { succeeded, results } = txnResultOf(response);
+  return { succeeded, results, revision: response.revision };
 }

@@ -1,5 +1,5 @@
 /**
- * Turns the arguments of key calls and appends into operations of the state machine. Each option is
+ * Turns the arguments of key calls and appends into requests of the API. Each option is
  * here once, with its kind. Callers may be plain JavaScript, or a line of JSON: an unknown option
  * is refused, not ignored.
  */
@@ -28,32 +28,26 @@ import {
 import { QuorateError } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
 import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
-import { prefixEnd } from '../../machine/commands/built-commands.js';
-import type {
-  AddOp,
-  AppendOp,
-  Claim,
-  Compare,
-  KeyOp,
-  KeyRange,
-  PutOp,
-  RangeOp,
-  TxnOp,
-} from '../../machine/commands/key-commands.js';
-import type { WatchRequest } from '../../wire/client/client-messages.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Writable } from '../../grpc/protobuf.js';
 import { key, line, ownBytes, prefix, streamName } from '../support/bytes.js';
 import type { AppendOpOptions, Data, Fence, LeaseGranted, ZnodeFence } from '../types/calls.js';
 import type {
   KeyAction,
   KeyCondition,
   Keys,
-  RangeOpOptions,
   Transaction,
   ValueCondition,
 } from '../types/key-shapes.js';
 
 /** No server can read transactions nested deeper. */
-const nestedMax = 128;
+const nestedMax = 47;
+
+/** An operation of a transaction. */
+export type Op = Writable<v1.Op>;
+
+/** Keys, as the requests select them. */
+export type KeyRange = Pick<Writable<v1.GetRequest>, 'key' | 'prefix' | 'end'>;
 
 /** A number that may be 0, and one that may not. */
 const whole = wholeFrom(0);
@@ -75,10 +69,7 @@ const rangeOfKeys = objectOf<RangeOfKeys>()({
 /** The keys that a call selects. */
 export const keys: Kind<Keys, KeyRange> = kind(
   'a key, { prefix } or { from, to }',
-  v.union([
-    converted(key, (one) => ({ key: one, end: null })),
-    v.nonOptional(converted(rangeOfKeys, keysIn)),
-  ]),
+  v.union([converted(key, (one) => ({ key: one })), v.nonOptional(converted(rangeOfKeys, keysIn))]),
 );
 
 /** @returns undefined: it is neither a prefix alone nor a range */
@@ -88,7 +79,8 @@ function keysIn({ prefix: begin, from, to }: v.InferOutput<typeof rangeOfKeys>) 
 }
 
 function keysWith(begin: Uint8Array): KeyRange {
-  return { key: begin, end: prefixEnd(begin) };
+  // A server does not delete by an empty prefix.
+  return begin.length === 0 ? keysFrom(begin, undefined) : { key: begin, prefix: true };
 }
 
 /** @param to undefined: up to the last key */
@@ -124,30 +116,27 @@ export const lease: Kind<LeaseGranted | LeaseId, LeaseId> = kind(
   v.lazy((given) => (typeof given === 'object' ? granted : leaseIdOrNone)),
 );
 
-/** The same, or the lease that the key already has: null for the state machine. */
+/** The same, or the lease that the key already has: null. */
 const leaseOrKept: Kind<LeaseGranted | LeaseId | 'keep', LeaseId | null> = kind(
   `${lease.wants}, or 'keep'`,
   v.union([lease, converted(oneOf(['keep']), () => null)]),
 );
 
 /** The lock, leadership or key that fences a write. */
-export const claim: Kind<Fence, Claim> = kind(
+export const claim: Kind<Fence, Writable<v1.Fence>> = kind(
   'a lock, a leadership, or the key and the token of one',
-  v.pipe(
-    propertiesOf({ key, token: count }),
-    v.transform((held) => ({ key: held.key, createRevision: held.token })),
-  ),
+  propertiesOf({ key, token: count }),
 );
 
 const znodeClaim = v.pipe(
   propertiesOf({ znode: v.string(), token: count }),
-  v.transform(({ znode, token }): Claim => {
-    return { key: take(key, znode, 'znode'), createRevision: token, isZnode: true };
+  v.transform(({ znode, token }): Writable<v1.Fence> => {
+    return { key: take(key, znode, 'znode'), token, isZnode: true };
   }),
 );
 
 /** What fences an append: the same, or a znode. */
-const appendClaim: Kind<Fence | ZnodeFence, Claim> = kind(
+const appendClaim: Kind<Fence | ZnodeFence, Writable<v1.Fence>> = kind(
   `${claim.wants}, or a znode and its czxid`,
   v.union([znodeClaim, claim]),
 );
@@ -176,39 +165,20 @@ export const appendOpOptions = {
 
 const appendWords = optionsOf<AppendOpOptions>()(appendOpOptions);
 
-/** The operation that appends records. */
-export function appendOp(
+/** The request that appends records. */
+export function appendRequest(
   records: readonly Uint8Array[],
-  {
-    stream,
-    key: named,
-    delayMillis,
-    expectSeq,
-    fence,
-    view,
-    streamId,
-  }: ReturnType<typeof appendWords>,
-): AppendOp {
-  const op: AppendOp = {
-    op: 'append',
-    stream,
-    records,
-    ...(named !== undefined && { key: named }),
-    ...(delayMillis > 0 && { delayMillis }),
-  };
-  if ((expectSeq ?? fence ?? view ?? streamId) === undefined) return op;
-  if (typeof expectSeq === 'object' && named === undefined) {
+  { expectSeq, fence, ...options }: ReturnType<typeof appendWords>,
+): Writable<v1.AppendRequest> {
+  if (typeof expectSeq === 'object' && options.key === undefined) {
     throw wrong('cannot have lastOfKey without the option key', 'expectSeq');
   }
-  const conditions = {
-    ...(typeof expectSeq === 'object'
-      ? { ...expectSeq, expectSeq: null }
-      : { expectSeq: expectSeq ?? null }),
-    ...(typeof fence === 'object' ? { fence: null, claim: fence } : { fence: fence ?? null }),
-    view: view ?? null,
-    ...(streamId !== undefined && { existedAt: streamId }),
+  return {
+    ...options,
+    records,
+    ...(typeof expectSeq === 'object' ? { expectLastOfKey: expectSeq.lastOfKey } : { expectSeq }),
+    ...(typeof fence === 'object' ? { fence } : { fencingToken: fence }),
   };
-  return { ...op, conditions };
 }
 
 /** Options of a put. */
@@ -235,47 +205,36 @@ export const rangeOpOptions = {
   maxCreateRevision: optional(count, 0),
 };
 
-/** The default options of a range read. */
-export const anyRange = optionsOf<RangeOpOptions>()(rangeOpOptions)(undefined);
-
-/** The operation that writes a key. */
-export function putOp(
+/** The request that writes a key. */
+export function putRequest(
   written: Uint8Array,
   value: Uint8Array | null,
-  words: Pick<PutOp, 'lease' | 'prevKv'> & { readonly ttlMillis: number | undefined },
-): PutOp {
-  const { ttlMillis, prevKv } = words;
-  const op = { op: 'put', key: written, value, lease: words.lease, prevKv } as const;
-  if (ttlMillis === undefined) return op;
-  if (words.lease !== 0) throw wrong('cannot be given together with lease', 'ttlMillis');
-  return { ...op, ttlMillis };
-}
-
-/** The operation that adds to a number. */
-export function addOp(written: Uint8Array, added: number, ttlMillis: number | undefined): AddOp {
-  return { op: 'add', key: written, amount: added, ...(ttlMillis !== undefined && { ttlMillis }) };
-}
-
-/** The operation that reads keys. */
-export function rangeOp(range: KeyRange, words: Omit<RangeOp, 'op' | keyof KeyRange>): RangeOp {
+  options: {
+    readonly lease: LeaseId | null;
+    readonly ttlMillis: number | undefined;
+    readonly prevKv?: boolean;
+  },
+): Writable<v1.PutRequest> {
+  const { lease: id, ttlMillis, prevKv } = options;
+  if (ttlMillis !== undefined && id !== 0) {
+    throw wrong('cannot be given together with lease', 'ttlMillis');
+  }
+  const kept = { keepValue: value === null, keepLease: id === null };
   return {
-    op: 'range',
-    ...range,
-    revision: words.revision,
-    limit: words.limit,
-    sortBy: words.sortBy,
-    descending: words.descending,
-    keysOnly: words.keysOnly,
-    countOnly: words.countOnly,
-    minModRevision: words.minModRevision,
-    maxModRevision: words.maxModRevision,
-    minCreateRevision: words.minCreateRevision,
-    maxCreateRevision: words.maxCreateRevision,
+    key: written,
+    value: value ?? undefined,
+    lease: String(id ?? 0),
+    ttlMillis,
+    prevKv,
+    ...kept,
   };
 }
 
 /** The checked options of a watch. */
-interface WatchWords extends Pick<WatchRequest, 'revision' | 'only' | 'previous'> {
+interface WatchWords {
+  readonly revision: number;
+  readonly only: 'put' | 'delete' | null;
+  readonly previous: boolean;
   readonly key: Uint8Array | undefined;
   readonly prefix: Uint8Array | undefined;
   readonly from: Uint8Array | undefined;
@@ -283,16 +242,16 @@ interface WatchWords extends Pick<WatchRequest, 'revision' | 'only' | 'previous'
   readonly initial: boolean;
 }
 
-/** The request of a watch; `revision` 0: from now on. */
-export function watchRequest(words: WatchWords): Omit<WatchRequest, 'credit'> {
+/** The request of a watch, without its revision. */
+export function watchRequest(words: WatchWords): Writable<v1.WatchRequest> {
   const { key: one, prefix: begin, from, to, revision, only, previous } = words;
   const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
   if (ways.length !== 1) throw wrong('a watch is of a key, a prefix, or from a key on');
   if (words.initial && (revision !== 0 || only !== null)) {
     throw wrong('cannot be combined with revision or only', 'initial');
   }
-  const how = { revision, only, previous };
-  if (one !== undefined) return { key: one, end: null, ...how };
+  const how = { only: only ?? '', previous };
+  if (one !== undefined) return { key: one, ...how };
   return { ...(begin ? keysWith(begin) : keysFrom(from ?? new Uint8Array(0), to)), ...how };
 }
 
@@ -314,7 +273,7 @@ const deletion = objectOf<ActionOf<'delete'>>()({ delete: required(keys), ...del
 const range = objectOf<ActionOf<'range'>>()({ range: required(keys), ...rangeOpOptions });
 const nested = objectOf<ActionOf<'txn'>>()({
   txn: required(
-    kind<Transaction, TxnOp>(
+    kind<Transaction, Writable<v1.TxnRequest>>(
       'a transaction',
       v.lazy(() => transaction),
     ),
@@ -322,21 +281,36 @@ const nested = objectOf<ActionOf<'txn'>>()({
 });
 
 /** Each kind of operation, by the field that identifies it. */
-const operations: Readonly<Record<string, v.GenericSchema<unknown, KeyOp>>> = {
-  put: converted(put, (read): KeyOp => {
-    const op = putOp(read.put, read.value, read);
-    return read.sequential ? { ...op, sequential: true } : op;
+const operations: Readonly<Record<string, v.GenericSchema<unknown, Op>>> = {
+  put: converted(put, (read): Op => {
+    const value = { ...putRequest(read.put, read.value, read), sequential: read.sequential };
+    return { op: { $case: 'put', value } };
   }),
-  delete: converted(deletion, (read): KeyOp => {
-    return { op: 'deleteRange', ...read.delete, prevKv: read.prevKv };
+  delete: converted(deletion, (read): Op => {
+    return { op: { $case: 'delete', value: { ...read.delete, prevKv: read.prevKv } } };
   }),
-  range: converted(range, (read) => rangeOp(read.range, read)),
-  add: converted(addition, (read) => addOp(read.add, read.amount, read.ttlMillis)),
-  append: converted(append, (read) => appendOp([read.append], read)),
-  txn: converted(nested, (read) => read.txn),
+  range: converted(
+    range,
+    (read): Op => ({ op: { $case: 'get', value: { ...read, ...read.range } } }),
+  ),
+  add: converted(
+    addition,
+    (read): Op => ({ op: { $case: 'add', value: { ...read, key: read.add } } }),
+  ),
+  append: converted(append, (read): Op => {
+    return { op: { $case: 'append', value: appendRequest([read.append], read) } };
+  }),
+  txn: converted(nested, (read): Op => ({ op: { $case: 'txn', value: read.txn } })),
 };
 
-const action: Kind<KeyAction, KeyOp> = kind(
+/** Whether a transaction can change nothing, whichever branch is chosen. */
+export function isReadOnly({ success = [], failure = [] }: Writable<v1.TxnRequest>): boolean {
+  const reads = ({ op }: Op) =>
+    op?.$case === 'get' || (op?.$case === 'txn' && isReadOnly(op.value));
+  return success.every(reads) && failure.every(reads);
+}
+
+const action: Kind<KeyAction, Op> = kind(
   `an object with ${Object.keys(operations).join(', ')}`,
   v.lazy((given) => {
     const found = Object.entries(operations).find(([name]) => name in Object(given));
@@ -350,9 +324,8 @@ export const actions = listOf(action);
 /** A condition on a number or a value. */
 function request<In, Out>(
   operand: Kind<In, Out>,
-): Kind<ValueCondition<In>, readonly [Compare['relation'], Out]> {
-  const than = (relation: Compare['relation']) =>
-    converted(operand, (read) => [relation, read] as const);
+): Kind<ValueCondition<In>, readonly [string, Out]> {
+  const than = (relation: string) => converted(operand, (read) => [relation, read] as const);
   const relations = new Map([
     ['not', than('!=')],
     ['above', than('>')],
@@ -381,27 +354,14 @@ const condition = objectOf<KeyCondition>()({
   lease: stated(request(leaseIdOrNone)),
 });
 
-const numbers = [
-  ['version', 'version'],
-  ['createRevision', 'create'],
-  ['modRevision', 'mod'],
-] as const;
+const targets = ['version', 'createRevision', 'modRevision', 'lease', 'value'] as const;
 
-const compares = converted(condition, (read): readonly Compare[] => {
-  const found: Compare[] = [];
-  for (const [name, of] of numbers) {
-    const [relation, number] = read[name] ?? [];
-    if (relation === undefined || number === undefined) continue;
-    found.push({ ...read.keys, relation, target: { of, number } });
-  }
-  if (read.lease !== undefined) {
-    const [relation, number] = read.lease;
-    found.push({ ...read.keys, relation, target: { of: 'lease', number } });
-  }
-  if (read.value !== undefined) {
-    const [relation, value] = read.value;
-    found.push({ ...read.keys, relation, target: { of: 'value', value } });
-  }
+const compares = converted(condition, (read): readonly Writable<v1.Compare>[] => {
+  const found = targets.flatMap(($case) => {
+    const [relation, operand] = read[$case] ?? [];
+    const target = { $case, value: $case === 'lease' ? String(operand) : operand };
+    return relation === undefined ? [] : [{ ...read.keys, relation, target } as v1.Compare];
+  });
   if (found.length === 0) throw wrong('has no condition beside its keys');
   return found;
 });
@@ -416,17 +376,17 @@ const words = objectOf<Transaction>()({
 let depth = 0;
 
 /** A transaction. */
-export const transaction: Kind<Transaction, TxnOp> = kind(
+export const transaction: Kind<Transaction, Writable<v1.TxnRequest>> = kind(
   words.wants,
   v.pipe(v.unknown(), v.transform(readTransaction)),
 );
 
-function readTransaction(given: unknown): TxnOp {
+function readTransaction(given: unknown): Writable<v1.TxnRequest> {
   if (depth > nestedMax) throw new QuorateError('BAD_REQUEST', 'transactions are nested too deep');
   depth += 1;
   try {
     const read = take(words, given, '');
-    return { op: 'txn', compares: read.if.flat(), success: read.do, failure: read.else };
+    return { compares: read.if.flat(), success: read.do, failure: read.else };
   } finally {
     depth -= 1;
   }

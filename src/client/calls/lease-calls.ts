@@ -4,11 +4,10 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { encodeCommand } from '../../wire/log/command-codec.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
+import { methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
 import type { ClientCore } from '../core.js';
-import type { DoneReply } from '../link/backlog.js';
 import type {
   CallOptions,
   LeaseGranted,
@@ -79,18 +78,23 @@ export abstract class LeaseCalls extends KeyCalls {
    * await client.put('sessions/17', 'ann', { lease: id });
    */
   grantLease(options?: LeaseOptions): Promise<LeaseGranted> {
-    return this.write(() => {
+    return this.write(methods.grantLease, () => {
       const read = takes.grantLease.options(options);
-      const order = { op: 'grantLease', lease: read.id ?? 0, ttlMillis: read.ttlMillis } as const;
-      return { order, options: read, result: leaseGranted };
+      const request = { lease: String(read.id ?? 0), ttlMillis: read.ttlMillis };
+      // It is the number that the client asked for, or one that the machine chose.
+      return {
+        request,
+        options: read,
+        result: ({ lease, ttlMillis }) => ({ id: Number(lease), ttlMillis }),
+      };
     });
   }
 
   /** Grants a lease of etcd, whose id may have 64 bits, for `quorate mirror`. @internal */
   copyLease(lease: LeaseId, ttlMillis: number, options?: CallOptions): Promise<unknown> {
-    return this.write(() => {
-      const order = { op: 'grantLease', lease, ttlMillis } as const;
-      return { order, options: takes.revokeLease.options(options), result: (reply) => reply };
+    return this.write(methods.grantLease, () => {
+      const request = { lease: String(lease), ttlMillis };
+      return { request, options: takes.revokeLease.options(options), result: (done) => done };
     });
   }
 
@@ -103,9 +107,9 @@ export abstract class LeaseCalls extends KeyCalls {
    * const { keys } = await client.revokeLease(id);
    */
   revokeLease(lease: LeaseId, options?: CallOptions): Promise<LeaseRevoked> {
-    return this.write(() => {
-      const order = { op: 'revokeLease', lease: takes.revokeLease.lease(lease) } as const;
-      return { order, options: takes.revokeLease.options(options), result: leaseRevoked };
+    return this.write(methods.revokeLease, () => {
+      const request = { lease: String(takes.revokeLease.lease(lease)) };
+      return { request, options: takes.revokeLease.options(options), result: (done) => done };
     });
   }
 
@@ -119,12 +123,8 @@ export abstract class LeaseCalls extends KeyCalls {
    */
   async renewLeases(leases: readonly LeaseId[], options?: CallOptions): Promise<readonly number[]> {
     const { renewLeases } = takes;
-    const command = encodeCommand({ op: 'renewLeases', leases: renewLeases.leases(leases) });
-    const question = { type: 'command', command } as const;
-    const { reply } = await this.ask(question, 'commandReply', renewLeases.options(options));
-    if (reply.kind === 'leasesRenewed') return reply.ttls;
-    if (reply.kind === 'refused') throw QuorateError.from(reply.error);
-    throw new QuorateError('BAD_REQUEST', `unexpected reply to a keepalive: "${reply.kind}"`);
+    const request = { leases: renewLeases.leases(leases).map(String) };
+    return (await this.ask(methods.renewLeases, request, renewLeases.options(options))).ttlMillis;
   }
 
   /**
@@ -136,12 +136,9 @@ export abstract class LeaseCalls extends KeyCalls {
    * console.log(await client.leaseStatus(id, { withKeys: true }));
    */
   async leaseStatus(lease: LeaseId, options?: LeaseReadOptions): Promise<LeaseStatus> {
-    const number = takes.leaseStatus.lease(lease);
+    const id = takes.leaseStatus.lease(lease);
     const read = takes.leaseStatus.options(options);
-    const { withKeys, consistency } = read;
-    const question = { type: 'lease', lease: number, withKeys, consistency } as const;
-    const { lease: id, ...state } = (await this.ask(question, 'lease', read)).state;
-    return { id, ...state };
+    return { id, ...(await this.ask(methods.getLease, { ...read, lease: String(id) }, read)) };
   }
 
   /**
@@ -151,20 +148,8 @@ export abstract class LeaseCalls extends KeyCalls {
    */
   async leases(options?: LeaseListOptions): Promise<LeasesResult> {
     const read = takes.leases.options(options);
-    const { after, limit, consistency } = read;
-    const question = { type: 'leases', after, limit, consistency } as const;
-    const { leases, more } = await this.ask(question, 'leases', read);
-    return { leases, more };
+    const request = { ...read, after: String(read.after) };
+    const { leases, more } = await this.ask(methods.listLeases, request, read);
+    return { leases: leases.map(leaseIdOf64), more };
   }
-}
-
-function leaseGranted(reply: DoneReply): LeaseGranted | null {
-  if (reply.kind !== 'leaseGranted') return null;
-  // It is the number that the client asked for, or one that the machine chose.
-  return { id: reply.lease as number, ttlMillis: reply.ttlMillis };
-}
-
-function leaseRevoked(reply: DoneReply): LeaseRevoked | null {
-  if (reply.kind !== 'leaseRevoked') return null;
-  return { keys: reply.keys, revision: reply.revision };
 }

@@ -4,6 +4,7 @@
  */
 
 import { WireError } from '../../wire/bytes/wire-error.js';
+import { methods, statusOf } from '../../wire/client/api.js';
 import type {
   ClusterStatus,
   HistoryRow,
@@ -21,9 +22,8 @@ import {
   type TransferPlace,
 } from '../../wire/peer/transfer-position.js';
 import { takes } from '../arguments.js';
-import type { Question } from '../link/requests.js';
 import type { BackupOptions, CallOptions, RemoveOptions } from '../types/calls.js';
-import { type CallLimits, strange } from './caller.js';
+import { strange } from './caller.js';
 import { GroupCalls } from './group-calls.js';
 
 /** A backup made by a server. */
@@ -43,8 +43,7 @@ export abstract class OperatorCalls extends GroupCalls {
    * const { leader, members } = await client.status();
    */
   async status(options?: CallOptions): Promise<ClusterStatus> {
-    const limits = takes.status.options(options);
-    return (await this.ask({ type: 'status' }, 'status', limits)).status;
+    return statusOf(await this.ask(methods.status, {}, takes.status.options(options)));
   }
 
   /**
@@ -57,8 +56,9 @@ export abstract class OperatorCalls extends GroupCalls {
    */
   async transferLeader(name?: string, options?: CallOptions): Promise<string> {
     const { transferLeader } = takes;
-    const question = { type: 'transferLeader', to: transferLeader.name(name) } as const;
-    return await this.#done(question, transferLeader.options(options));
+    const request = { name: transferLeader.name(name) };
+    return (await this.ask(methods.transferLeader, request, transferLeader.options(options)))
+      .message;
   }
 
   /**
@@ -71,10 +71,10 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.log(await client.removeMember('server3'));
    */
   async removeMember(name: string, options?: RemoveOptions): Promise<string> {
-    const { removeMember } = takes;
-    const read = removeMember.options(options);
-    const question = { type: 'removeMember', name: removeMember.name(name) } as const;
-    return await this.#done({ ...question, force: read.force }, read);
+    const read = takes.removeMember.options(options);
+    const request = { name: takes.removeMember.name(name), force: read.force };
+    const how = { ...read, removes: request.name };
+    return (await this.ask(methods.removeMember, request, how)).message;
   }
 
   /**
@@ -86,8 +86,9 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.log(await client.leave('server3'));
    */
   async leave(name: string, options?: CallOptions): Promise<string> {
-    const question = { type: 'leave', name: takes.leave.name(name) } as const;
-    return await this.#done(question, takes.leave.options(options));
+    const request = { name: takes.leave.name(name) };
+    const how = { ...takes.leave.options(options), removes: request.name };
+    return (await this.ask(methods.leave, request, how)).message;
   }
 
   /**
@@ -96,8 +97,8 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.log(await client.plan());
    */
   async plan(options?: CallOptions): Promise<PlanReport> {
-    const limits = takes.plan.options(options);
-    return (await this.ask({ type: 'plan' }, 'plan', limits)).plan;
+    const { lags, ...plan } = await this.ask(methods.plan, {}, takes.plan.options(options));
+    return { ...plan, ...(lags.length > 0 && { lags }) } as PlanReport;
   }
 
   /**
@@ -107,8 +108,8 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.log(await client.why('server2'));
    */
   async why(name: string, options?: CallOptions): Promise<WhyReport> {
-    const question = { type: 'why', name: takes.why.name(name) } as const;
-    return (await this.ask(question, 'why', takes.why.options(options))).why;
+    const request = { name: takes.why.name(name) };
+    return (await this.ask(methods.why, request, takes.why.options(options))) as WhyReport;
   }
 
   /**
@@ -118,8 +119,7 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.table(await client.history());
    */
   async history(options?: CallOptions): Promise<readonly HistoryRow[]> {
-    const limits = takes.history.options(options);
-    return (await this.ask({ type: 'history' }, 'history', limits)).rows;
+    return (await this.ask(methods.history, {}, takes.history.options(options))).rows;
   }
 
   /**
@@ -129,8 +129,12 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.log(await client.policy());
    */
   async policy(options?: CallOptions): Promise<PolicyReport> {
-    const limits = takes.policy.options(options);
-    return (await this.ask({ type: 'policy' }, 'policy', limits)).policy;
+    const { index, settings } = await this.ask(
+      methods.getPolicy,
+      {},
+      takes.policy.options(options),
+    );
+    return { index, words: settings } as PolicyReport;
   }
 
   /**
@@ -142,8 +146,8 @@ export abstract class OperatorCalls extends GroupCalls {
    * await client.setPolicy('voters=5 dead-after=10s');
    */
   async setPolicy(text: string, options?: CallOptions): Promise<string> {
-    const question = { type: 'setPolicy', text: takes.setPolicy.text(text) } as const;
-    return await this.#done(question, takes.setPolicy.options(options));
+    const request = { text: takes.setPolicy.text(text) };
+    return (await this.ask(methods.setPolicy, request, takes.setPolicy.options(options))).message;
   }
 
   /**
@@ -157,8 +161,8 @@ export abstract class OperatorCalls extends GroupCalls {
 
   /** A link to the web console of the server in use. For `quorate console`. @internal */
   async consoleLink(options?: CallOptions): Promise<string> {
-    const link = await this.#done({ type: 'consoleLink' }, takes.status.options(options));
-    return link.replace('{address}', this.core.link.address);
+    const { message } = await this.ask(methods.consoleLink, {}, takes.status.options(options));
+    return message.replace('{address}', this.core.link.address);
   }
 
   /** Has the server in use make a backup, and fetches it frame by frame. Each request contains the
@@ -193,17 +197,11 @@ export abstract class OperatorCalls extends GroupCalls {
     after: TransferPlace | null,
     options: ReadOptions,
   ): Promise<TransferMessage> {
-    const { consistency } = options;
-    const question = { type: 'backup', backup, after, consistency } as const;
-    const { frame } = await this.ask(question, 'backup', options);
+    const { frame } = await this.ask(methods.backup, { backup, after }, options);
     try {
       return decodeTransfer(frame);
     } catch (error) {
       throw error instanceof WireError ? strange(error.message) : error;
     }
-  }
-
-  async #done(question: Question, limits: CallLimits): Promise<string> {
-    return (await this.ask(question, 'done', limits)).message;
   }
 }

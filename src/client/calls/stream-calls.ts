@@ -4,12 +4,14 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { once } from '../../machine/commands/built-commands.js';
-import type { SameStream, StreamChange, StreamState } from '../../machine/commands/commands.js';
-import type { ReadRange } from '../../wire/client/client-messages.js';
+import { counterMax } from '../../base/limits.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Writable } from '../../grpc/protobuf.js';
+import type { StreamState } from '../../machine/commands/commands.js';
+import { type ApiMethod, methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
-import type { DoneReply } from '../link/backlog.js';
 import { copied } from '../support/bytes.js';
+import { recordOf } from '../support/messages.js';
 import type {
   AppendOptions,
   AppendResult,
@@ -33,7 +35,7 @@ import type {
 } from '../types/calls.js';
 import { Caller, type Write } from './caller.js';
 import { FenceOrigins } from './fence-origins.js';
-import { appendOp } from './key-ops.js';
+import { appendRequest } from './key-ops.js';
 
 /** A larger record gets a command of its own: sharing would save nothing, and an error of its size
  * must not affect other records. */
@@ -53,19 +55,15 @@ export abstract class StreamCalls extends Caller {
    * await client.append('second', { stream: 'orders', expectSeq: seq + 1 });
    */
   append(data: Data, options?: AppendOptions): Promise<AppendResult> {
-    return this.write(() => {
+    return this.write(methods.append, () => {
       const record = takes.append.data(data);
       const read = takes.append.options(options);
       const { stream } = read;
       if (record.length > sharedRecordBytesMax || !mayShare(read)) {
         return this.#append([record], read, appended);
       }
-      const order = {
-        op: 'record',
-        stream,
-        record: record === data ? copied(record) : record,
-      } as const;
-      return { order, options: read, result: appended };
+      const shared = { stream, record: record === data ? copied(record) : record };
+      return { request: {}, shared, options: read, result: appended };
     });
   }
 
@@ -77,10 +75,10 @@ export abstract class StreamCalls extends Caller {
    * const { firstSeq, lastSeq } = await client.appendBatch(['one', 'two'], { stream: 'orders' });
    */
   appendBatch(batch: readonly Data[], options?: AppendOptions): Promise<BatchResult> {
-    return this.write(() => {
+    return this.write(methods.append, () => {
       const records = takes.appendBatch.batch(batch);
       const read = takes.appendBatch.options(options);
-      return this.#append(records, read, appendedBatch);
+      return this.#append(records, read, (done) => done);
     });
   }
 
@@ -93,11 +91,8 @@ export abstract class StreamCalls extends Caller {
    */
   async read(options?: ReadOptions): Promise<ReadResult> {
     const read = takes.read.options(options);
-    const { stream, consistency } = read;
-    const question = { type: 'read', stream, range: rangeOf(read), consistency } as const;
-    const reply = await this.ask(question, 'records', read);
-    const { records, streamId, nextSeq, firstSeq, complete } = reply;
-    return { records, streamId, nextSeq, firstSeq, complete };
+    const { records, ...position } = await this.ask(methods.read, readRequest(read), read);
+    return { records: records.map(recordOf), ...position };
   }
 
   /**
@@ -146,8 +141,7 @@ export abstract class StreamCalls extends Caller {
    */
   async tail(options?: StreamReadOptions): Promise<StreamState> {
     const read = takes.tail.options(options);
-    const { stream, consistency } = read;
-    return (await this.ask({ type: 'tail', stream, consistency }, 'tail', read)).state;
+    return (await this.ask(methods.getStream, read, read)) as StreamState;
   }
 
   /**
@@ -157,10 +151,7 @@ export abstract class StreamCalls extends Caller {
    */
   async streams(options?: StreamsOptions): Promise<StreamsResult> {
     const read = takes.streams.options(options);
-    const { prefix, after, limit, consistency } = read;
-    const question = { type: 'streams', prefix, after, limit, consistency } as const;
-    const { streams, more } = await this.ask(question, 'streams', read);
-    return { streams, more };
+    return (await this.ask(methods.listStreams, read, read)) as StreamsResult;
   }
 
   /**
@@ -172,10 +163,7 @@ export abstract class StreamCalls extends Caller {
    * console.log('the last record is', state.nextSeq - 1);
    */
   seal(options?: SealOptions): Promise<StreamChanged> {
-    return this.#change(() => {
-      const read = takes.seal.options(options);
-      return [{ kind: 'seal', view: read.view ?? null }, read];
-    });
+    return this.#change(methods.seal, () => [{}, takes.seal.options(options)]);
   }
 
   /**
@@ -189,8 +177,8 @@ export abstract class StreamCalls extends Caller {
    */
   openView(after: number, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { openView } = takes;
-    return this.#change(() => [
-      { kind: 'openView', after: openView.after(after) },
+    return this.#change(methods.openView, () => [
+      { view: openView.after(after) },
       openView.options(options),
     ]);
   }
@@ -204,8 +192,8 @@ export abstract class StreamCalls extends Caller {
    */
   trim(beforeSeq: number, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { trim } = takes;
-    return this.#change(() => [
-      { kind: 'trim', beforeSeq: trim.beforeSeq(beforeSeq) },
+    return this.#change(methods.trim, () => [
+      { beforeSeq: trim.beforeSeq(beforeSeq) },
       trim.options(options),
     ]);
   }
@@ -218,8 +206,8 @@ export abstract class StreamCalls extends Caller {
    */
   setRetention(limits: RetentionLimits, options?: StreamChangeOptions): Promise<StreamChanged> {
     const { setRetention } = takes;
-    return this.#change(() => [
-      { kind: 'setRetention', ...setRetention.limits(limits) },
+    return this.#change(methods.setRetention, () => [
+      { retention: setRetention.limits(limits) },
       setRetention.options(options),
     ]);
   }
@@ -233,51 +221,44 @@ export abstract class StreamCalls extends Caller {
    * const { records, groups } = await client.deleteStream('orders');
    */
   deleteStream(stream: string, options?: CallOptions & SameStreamOptions): Promise<StreamDeleted> {
-    return this.write(() => {
+    return this.write(methods.deleteStream, () => {
       const name = takes.deleteStream.stream(stream);
       const read = takes.deleteStream.options(options);
-      const result = (reply: DoneReply): StreamDeleted | null => {
-        if (reply.kind !== 'streamDeleted') return null;
+      const result = (deleted: StreamDeleted): StreamDeleted => {
         this.fenceOrigins.forget(name);
-        return { records: reply.records, groups: reply.groups };
+        return deleted;
       };
-      return {
-        order: { op: 'deleteStream', stream: name, ...sameStream(read) },
-        options: read,
-        result,
-      };
+      return { request: { ...read, stream: name }, options: read, result };
     });
   }
 
   #append<Result>(
     records: readonly Uint8Array[],
     read: ReturnType<typeof takes.append.options>,
-    resultOf: Write<Result>['result'],
-  ): Write<Result> {
-    const op = this.fenceOrigins.tied(appendOp(records, read));
-    const result = (reply: DoneReply, position: number) => {
-      this.fenceOrigins.accepted(op, reply, reply.index);
-      return resultOf(reply, position);
+    resultOf: (response: v1.AppendResponse, position: number) => Result,
+  ): Write<v1.AppendRequest, v1.AppendResponse, Result> {
+    const request = this.fenceOrigins.tied(appendRequest(records, read));
+    const result = (response: v1.AppendResponse, position: number) => {
+      this.fenceOrigins.accepted(request, response.index);
+      return resultOf(response, position);
     };
-    return { order: once(op, read, 'append', read.stream), options: read, result };
+    return { request, options: read, result };
   }
 
-  #change(
-    read: () => [change: StreamChange, options: ReturnType<typeof takes.trim.options>],
+  #change<Request>(
+    method: ApiMethod<Request, v1.StreamChanged>,
+    read: () => [
+      change: NoInfer<Writable<Request>>,
+      options: ReturnType<typeof takes.trim.options>,
+    ],
   ): Promise<StreamChanged> {
-    return this.write(() => {
+    return this.write(method, () => {
       const [change, options] = read();
-      const order = {
-        op: 'changeStream',
-        stream: options.stream,
-        change,
-        ...sameStream(options),
-      } as const;
-      const result = (reply: DoneReply): StreamChanged | null => {
-        if (change.kind === 'openView') this.fenceOrigins.forget(options.stream);
-        return streamChanged(reply);
+      const result = (changed: unknown): StreamChanged => {
+        if (method.name === methods.openView.name) this.fenceOrigins.forget(options.stream);
+        return changed as StreamChanged;
       };
-      return { order, options, result };
+      return { request: Object.assign({}, options, change), options, result };
     });
   }
 }
@@ -292,53 +273,18 @@ function mayShare(read: ReturnType<typeof takes.append.options>): boolean {
   );
 }
 
-function sameStream({ streamId }: Pick<ReadWords, 'streamId'>): SameStream {
-  return streamId === undefined ? {} : { existedAt: streamId };
-}
-
-/** The options that select the records of a read. */
-interface ReadWords {
-  readonly streamId: number | undefined;
-  readonly from: number | undefined;
-  readonly since: number | undefined;
-  readonly key: string | undefined;
-  readonly backwards: boolean;
-  readonly limit: number;
-  readonly bytesMax: number;
-}
-
-/** The range that the options select. @throws QuorateError BAD_REQUEST if they contradict. */
-function rangeOf({ from, since, key, backwards, limit, bytesMax, ...read }: ReadWords): ReadRange {
-  const how = {
-    backwards,
-    limit,
-    bytesMax,
-    ...(key !== undefined && { key }),
-    ...sameStream(read),
-  };
-  if (since === undefined) return { from: { seq: from ?? 0 }, ...how };
-  if (from !== undefined) {
+/** @throws QuorateError BAD_REQUEST if the options contradict each other. */
+function readRequest(read: ReturnType<typeof takes.read.options>): Writable<v1.ReadRequest> {
+  const { from, since, bytesMax } = read;
+  if (since !== undefined && from !== undefined) {
     throw new QuorateError('BAD_REQUEST', 'give a sequence or a time to read from, not both');
   }
   // Times of records are whole milliseconds, never before 1970.
-  const timeMillis = Math.max(0, Math.ceil(since));
-  return { from: { timeMillis }, ...how };
+  const sinceMillis = since === undefined ? null : Math.max(0, Math.ceil(since));
+  return { ...read, fromSeq: from, sinceMillis, bytesMax: bytesMax || counterMax };
 }
 
-/** The result for one record; null for a reply of another kind. The same applies below. */
-function appended(reply: DoneReply, place: number): AppendResult | null {
-  if (reply.kind !== 'appended') return null;
-  return { seq: reply.firstSeq + place, index: reply.index, term: reply.term };
-}
-
-function appendedBatch(reply: DoneReply): BatchResult | null {
-  if (reply.kind !== 'appended') return null;
-  const { firstSeq, lastSeq, index, term } = reply;
-  return { firstSeq, lastSeq, index, term };
-}
-
-function streamChanged(reply: DoneReply): StreamChanged | null {
-  if (reply.kind !== 'streamChanged') return null;
-  const { state, index, term } = reply;
-  return { state, index, term };
+/** The result for one record of an append. */
+function appended({ firstSeq, index, term }: v1.AppendResponse, place: number): AppendResult {
+  return { seq: firstSeq + place, index, term };
 }

@@ -7,13 +7,10 @@
 
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
-import type { Command, Reply } from '../../machine/commands/commands.js';
-import type { SessionTag } from '../../machine/commands/session-tag.js';
-import type { ClientReply } from '../../wire/client/client-messages.js';
-import { encodeCommand, retag } from '../../wire/log/command-codec.js';
+import { callOf, type EncodedCall, methods } from '../../wire/client/api.js';
 import type { ClientSettings } from '../options.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
-import type { Receiver } from './link.js';
+import type { Receiver, Reply } from './link.js';
 import type { RequestLimits } from './requests.js';
 
 const groupBytesMax = 256 * 1024;
@@ -62,8 +59,8 @@ export class Backlog {
       waiter.reject(abortReason(signal));
       return false;
     }
-    const isCommand = work instanceof Uint8Array;
-    const bytes = isCommand ? work.length : work.record.length;
+    const isCommand = 'method' in work;
+    const bytes = lengthOf(work);
     const { waitingMax, waitingBytesMax } = this.#settings;
     if (this.#callers >= waitingMax || (this.#bytes > 0 && this.#bytes + bytes > waitingBytesMax)) {
       const message = 'too many writes are pending in this client: await some of them first';
@@ -174,12 +171,12 @@ export class Backlog {
   }
 }
 
-/** A reply that is no error. */
-export type DoneReply = Exclude<Reply, { kind: 'refused' }>;
+/** The final result of a command: its decoded response, or its error. */
+export type Outcome = { readonly response: unknown } | { readonly error: ErrorInfo };
 
 /** Waits for the result of a command, or for that of the `place`-th record in its group. */
 export interface Waiter {
-  readonly resolve: (reply: DoneReply, place: number) => void;
+  readonly resolve: (response: never, place: number) => void;
   readonly reject: (error: unknown) => void;
   watch: AbortWatch | null;
 }
@@ -189,14 +186,18 @@ const nobody: Waiter = { resolve: () => {}, reject: () => {}, watch: null };
 
 /** A record that may share a command with other appends of its turn. */
 export interface SharedRecord {
-  readonly op: 'record';
   readonly stream: string;
   readonly record: Uint8Array;
 }
 
-/** A write: a record, or an encoded command whose tag is overwritten later. Nothing else holds the
- * bytes, so a waiting write can neither change nor fail to be encoded. */
-export type Work = SharedRecord | Uint8Array;
+/** A write: a record, or an encoded call. Nothing else holds the bytes, so a waiting write can
+ * neither change nor fail to be encoded. */
+export type Work = SharedRecord | EncodedCall;
+
+/** The bytes of a write. */
+export function lengthOf(work: Work): number {
+  return ('method' in work ? work.request : work.record).length;
+}
 
 /** Records that share a command. */
 interface Group {
@@ -206,7 +207,7 @@ interface Group {
 
 /** The session, which handles the replies to commands. */
 export interface CommandOwner {
-  replied(command: SessionCommand, reply: ClientReply, id: number): void;
+  replied(command: SessionCommand, reply: Reply, id: number): void;
   /** A caller has given up on a command that was sent. */
   doubted(command: SessionCommand): void;
 }
@@ -226,18 +227,19 @@ export class SessionCommand implements Receiver {
   sequence = 0;
   /** How often it was sent with that number. */
   copies = 0;
-  /** The encoded command; null for a group that was not sent yet. */
-  encoded: Uint8Array | null;
-  /** Whether it replaces a command that no server would pass on. */
-  isFiller = false;
-  /** Why it was replaced by a filler, if its callers have no error yet: another server may have
-   * passed on an earlier copy. The state machine's reply to the filler shows that. */
+  /** Null for a group that was not sent yet. */
+  #call: EncodedCall | null;
+  /** No server would pass it on, so its copies now only use up its sequence number. Otherwise later
+   * commands would be blocked for ever. */
+  isSkipped = false;
+  /** Why it is skipped, if its callers have no error yet: another server may have passed on an
+   * earlier copy. The state machine's reply shows that. */
   error: ErrorInfo | null = null;
   /** The id of its last request; 0: it is not in flight. */
   id = 0;
   sentMillis = 0;
   /** The state machine's reply. Callers get it when all earlier commands are settled. */
-  outcome: Reply | null = null;
+  outcome: Outcome | null = null;
   /** It has left the session, and further replies are ignored. */
   isGone = false;
   /** A caller has given up on it, and it may still take effect. */
@@ -254,9 +256,9 @@ export class SessionCommand implements Receiver {
       position,
     }: Pick<SessionCommand, 'bytes' | 'deadlineMillis' | 'position'>,
   ) {
-    const isCommand = work instanceof Uint8Array;
+    const isCommand = 'method' in work;
     this.#owner = owner;
-    this.encoded = isCommand ? work : null;
+    this.#call = isCommand ? work : null;
     this.group = isCommand ? null : { stream: work.stream, records: [work.record] };
     this.waiters = [waiter];
     this.bytes = bytes;
@@ -264,15 +266,14 @@ export class SessionCommand implements Receiver {
     this.position = position;
   }
 
-  replied(reply: ClientReply, id: number): void {
+  replied(reply: Reply, id: number): void {
     this.#owner.replied(this, reply, id);
   }
 
-  /** Writes the session tag into its bytes. */
-  tag(tag: SessionTag): void {
-    if (this.encoded !== null) retag(this.encoded, tag);
-    else if (this.group !== null)
-      this.encoded = encodeCommand({ op: 'append', tag, ...this.group });
+  /** Its call. No record may join it afterwards. */
+  get call(): EncodedCall {
+    this.#call ??= callOf(methods.append, this.group as Group);
+    return this.#call;
   }
 
   /** It was certainly not executed, and never will be: resets it as if it had not been sent,
@@ -281,7 +282,7 @@ export class SessionCommand implements Receiver {
     this.sequence = 0;
     this.copies = 0;
     this.id = 0;
-    if (this.group !== null) this.encoded = null;
+    if (this.group !== null) this.#call = null;
     while (this.waiters.includes(nobody)) this.remove(this.waiters.indexOf(nobody));
   }
 
@@ -294,17 +295,14 @@ export class SessionCommand implements Receiver {
   }
 
   /** Passes the outcome to all callers that still wait. */
-  settle(reply: Reply): void {
-    if (reply.kind === 'refused') return this.fail(QuorateError.from(reply.error));
-    // An empty result is that of the filler, any other that of the command itself.
-    const isEmpty = reply.kind === 'txn' && reply.results.length === 0;
-    if (isEmpty && this.error !== null) return this.fail(QuorateError.from(this.error));
+  settle(outcome: Outcome): void {
+    if ('error' in outcome) return this.fail(QuorateError.from(outcome.error));
     const { waiters } = this;
     this.waiters = [];
     for (let place = 0; place < waiters.length; place++) {
       const waiter = waiters[place] as Waiter;
       waiter.watch?.stop();
-      waiter.resolve(reply, place);
+      waiter.resolve(outcome.response as never, place);
     }
   }
 
@@ -317,12 +315,4 @@ export class SessionCommand implements Receiver {
       waiter.reject(error);
     }
   }
-}
-
-/** A command that changes nothing but uses up its sequence number. It replaces one that a server
- * would not pass to the state machine, so that later commands are not blocked forever. If an
- * earlier copy of the refused command did get through, the machine answers with its reply. With a
- * filler, no later command can get that reply by mistake. */
-export function fillerUnder(tag: SessionTag): Command {
-  return { op: 'txn', tag, compares: [], success: [], failure: [] };
 }

@@ -8,10 +8,10 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import type { ClientDialer } from '../../transport/api/transport.js';
-import { clientSpeakMillis } from '../../transport/api/transport-options.js';
-import type { ClientReply, ClusterStatus } from '../../wire/client/client-messages.js';
+import { methods, responseOf, statusOf } from '../../wire/client/api.js';
+import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ClientSettings } from '../options.js';
-import type { Link, Receiver } from './link.js';
+import type { Link, Receiver, Reply } from './link.js';
 import type { Targets } from './search.js';
 
 const probeEveryMillis = 2000;
@@ -19,7 +19,7 @@ const probeEveryMillis = 2000;
  * many clients. It does not if a keepalive of the server is late. */
 const probeMillisEach = 100;
 const probeMillisMax = 30_000;
-const silentMillisMax = 1.5 * clientSpeakMillis;
+const silentMillisMax = 1500;
 /** A client that needed the leader within this time has a reason to move there. */
 const leaderWantedMillis = 10_000;
 /** If the client leaves a leader within this time, the move has failed: the leader may be full. */
@@ -110,10 +110,10 @@ export class LeaderFinder implements Receiver {
     if (leader === null || leader.memberId !== self?.memberId) this.check(nowMillis);
   }
 
-  replied(reply: ClientReply): void {
+  replied({ error, response }: Reply): void {
     this.#awaits = 0;
-    if (reply.type !== 'status') return;
-    const { status } = reply;
+    if (error !== null) return;
+    const status = statusOf(responseOf(methods.status.responseType, response));
     const { targets, clock } = this.#deps;
     this.#answerMillis = clock.monotonicMillis() - this.#askedMillis;
     this.#status = status;
@@ -127,7 +127,7 @@ export class LeaderFinder implements Receiver {
     if (!link.isOpen || this.#awaits !== 0) return;
     this.#askedMillis = clock.monotonicMillis();
     this.#awaits = link.expect(this);
-    link.post({ type: 'status', id: this.#awaits });
+    link.post({ id: this.#awaits, method: methods.status.name });
   }
 
   /** Moves to the leader after a random delay, if this client needs it and uses another server. */

@@ -8,22 +8,19 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
+import * as v1 from '../../generated/quorate/v1/quorate.js';
+import { type Decoded, encode, ProtobufError, type Writable } from '../../grpc/protobuf.js';
 import type { ClientDialer, ClientStream } from '../../transport/api/transport.js';
-import { decodeReply, encodeRequest } from '../../wire/client/client-codec.js';
-import type {
-  ClientReply,
-  ClientRequest,
-  Login,
-  WatchRow,
-  Welcome,
-} from '../../wire/client/client-messages.js';
+import { batchResponseOf, errorOf } from '../../wire/client/api.js';
+import type { Login, Welcome } from '../../wire/client/client-messages.js';
 import type { ClientSettings } from '../options.js';
 import type { ClusterBinding, ClusterMove } from './cluster-binding.js';
 import { Search, type Targets } from './search.js';
 
-type Alike = Extract<ClientReply, { readonly type: 'watchedAlike' }>;
+/** A message takes no further call when it has this many bytes, or this many calls. */
+const messageLimits = { bytes: 1024 * 1024, calls: 4096 };
 
 const nothing = new Uint8Array(0);
 
@@ -33,13 +30,19 @@ const busyAttempts = 5;
 /** The state of a link before its first dial. */
 const untried = 'no server was tried yet';
 
+/** A result of a call. See `BatchResult` in quorate.proto. */
+export interface Reply extends Pick<v1.BatchResult, 'response' | 'isApplied' | 'isSkipped'> {
+  readonly error: ErrorInfo | null;
+}
+
 /** Receives the replies to a request. */
 export interface Receiver {
   /** `request`: one reply is due. `follow`: many replies have the same id, and silence is no fault.
    * `probe`: one reply is due, but it does not show progress of the requests. */
   readonly manner: 'request' | 'follow' | 'probe';
-  /** Called for a reply with `id`, which may be older than the receiver's last request. */
-  replied(reply: ClientReply, id: number): void;
+  /** Called for a reply with `id`, which may be older than the receiver's last request.
+   * @throws ProtobufError before it has changed anything. The client then leaves the server. */
+  replied(reply: Reply, id: number): void;
 }
 
 /** What the link reports to its owner. */
@@ -83,6 +86,9 @@ export class Link {
   readonly #search: Search;
   #receivers = new Map<number, Receiver>();
   #lastId = 0;
+  /** Calls that are not encoded yet, and encoded messages that are not sent yet. */
+  #calls: Writable<v1.BatchCall>[] = [];
+  #callsBytes = 0;
   #out: Uint8Array[] = [];
   #flushing = false;
   #blocked = false;
@@ -192,9 +198,11 @@ export class Link {
   }
 
   /** Queues a request; all requests of a turn are sent together. Without a stream it is dropped. */
-  post(request: ClientRequest): void {
+  post(call: Writable<v1.BatchCall>): void {
     if (!this.#stream) return;
-    this.#out.push(encodeRequest(request));
+    this.#callsBytes += call.request?.length ?? 0;
+    const isFull = this.#calls.push(call) >= messageLimits.calls;
+    if (isFull || this.#callsBytes >= messageLimits.bytes) this.#endMessage();
     if (this.#flushing) return;
     this.#flushing = true;
     this.#clock.afterTurn(() => {
@@ -205,6 +213,7 @@ export class Link {
 
   /** Sends the queue now, for a caller that knows that the turn has ended. */
   flush(): void {
+    this.#endMessage();
     if (!this.#stream || this.#blocked || this.#out.length === 0) return;
     const frames = this.#out;
     if (this.#stream.send(frames)) this.#out = [];
@@ -301,6 +310,13 @@ export class Link {
     stream.close();
   }
 
+  #endMessage(): void {
+    if (this.#calls.length === 0) return;
+    this.#out.push(encode(v1.BatchRequest, { calls: this.#calls }));
+    this.#calls = [];
+    this.#callsBytes = 0;
+  }
+
   async #reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void> {
     if (this.#trouble === untried) this.#trouble = `${address}: no answer yet`;
     const stream = await this.#dialer.dial(address, signal, accepted);
@@ -309,11 +325,8 @@ export class Link {
 
   /** The welcome that a stream begins with, or why the client cannot use the server. */
   #validate([first = nothing]: readonly Uint8Array[], address: string): Welcome | Error {
-    const welcome = readReply(first);
-    if (welcome?.type === 'refused') {
-      return new QuorateError(welcome.error.code, `${address}: ${welcome.error.message}`);
-    }
-    if (welcome?.type !== 'welcome') return new Error('it answers, but not as a Quorate server');
+    const welcome = readMessage(first)?.hello ?? null;
+    if (welcome === null) return new Error('it answers, but not as a Quorate server');
     if (this.#ended) return new Error('the client is closed');
     return this.#binding.error(address, welcome) ?? welcome;
   }
@@ -326,7 +339,6 @@ export class Link {
     this.#address = address;
     this.#fresh = true;
     this.#blocked = false;
-    if (this.#login !== undefined) this.post({ type: 'login', id: 0, login: this.#login });
     const move = this.#binding.enter(welcome);
     if (move !== null) {
       // The new cluster has log indexes of its own.
@@ -334,8 +346,15 @@ export class Link {
       this.#targets.moved();
       this.#handlers.moved(move);
     }
-    if (this.#seenIndex > 0) this.post({ type: 'seen', id: 0, index: this.#seenIndex });
+    const first = {
+      clientId: stream.clientId,
+      seenIndex: this.#seenIndex,
+      login: loginOf(this.#login),
+    };
+    // Before the login, a server takes only small messages.
+    this.#out.unshift(encode(v1.BatchRequest, first));
     this.#handlers.opened();
+    this.flush();
     old?.close();
   }
 
@@ -349,6 +368,8 @@ export class Link {
     this.#stream = null;
     this.#receivers = new Map();
     this.#unanswered = 0;
+    this.#calls = [];
+    this.#callsBytes = 0;
     this.#out = [];
     this.#blocked = false;
     this.#handlers.closed(isReplaced);
@@ -368,60 +389,58 @@ export class Link {
   #receive(stream: ClientStream, frames: readonly Uint8Array[]): void {
     // The client may have moved to another server before these frames came.
     if (this.#stream !== stream) return;
-    const nowMillis = this.#clock.monotonicMillis();
     for (const frame of frames) {
-      const reply = readReply(frame);
-      if (reply === null) {
-        this.move('it answered with bytes that are no Quorate reply');
-        return;
-      }
-      if (reply.type === 'watchedAlike') this.#deliverAlike(reply, nowMillis);
-      else this.#deliver(reply, nowMillis);
-      // The reply may have made the client move to another server.
+      const message = readMessage(frame);
+      if (message === null) return this.move('it answered with bytes that are no Quorate reply');
+      this.#seenIndex = Math.max(this.#seenIndex, message.shownIndex);
+      this.#deliverAll(message.results);
+      // A reply may have made the client move to another server.
       if (this.#stream !== stream) return;
+      if (message.goAway === null) continue;
+      const { error, addresses } = message.goAway;
+      this.#targets.recommend(addresses);
+      if (error?.code === 'OVERLOADED') this.#targets.full();
+      return this.move(error?.message ?? 'it has sent this client away');
     }
   }
 
-  /** Delivers one message for each watch, with its own copy of the data, which it may change. */
-  #deliverAlike({ id, others, ...reported }: Alike, nowMillis: number): void {
+  #deliverAll(results: Decoded<v1.BatchResponse>['results']): void {
     const stream = this.#stream;
-    for (const each of [id, ...others]) {
-      const rows = each === id ? reported.rows : reported.rows.map(copyOf);
-      this.#deliver({ ...reported, rows, type: 'watched', id: each }, nowMillis);
-      if (this.#stream !== stream) return;
+    const nowMillis = this.#clock.monotonicMillis();
+    for (const { id, otherIds, response, error, isApplied, isSkipped } of results) {
+      const reply = { response, error: error && errorOf(error), isApplied, isSkipped };
+      for (const other of otherIds) {
+        // Each gets its own copy of the data, which its program may change.
+        const copy = { ...reply, response: new Uint8Array(response) };
+        if (this.#stream === stream) this.#deliver(other, copy, nowMillis);
+      }
+      if (this.#stream === stream) this.#deliver(id, reply, nowMillis);
     }
   }
 
-  #deliver(reply: ClientReply, nowMillis: number): void {
-    if (reply.type === 'goAway') {
-      this.#targets.recommend(reply.addresses);
-      if (reply.error.code === 'OVERLOADED') this.#targets.full();
-      this.move(reply.error.message);
-      return;
-    }
-    if (reply.type === 'shown') {
-      this.#seenIndex = Math.max(this.#seenIndex, reply.index);
-      return;
-    }
-    const receiver = this.#receivers.get(reply.id);
-    if (!receiver) {
-      if (reply.id === 0 && reply.type === 'refused') this.move(reply.error.message);
-      return;
-    }
+  #deliver(id: number, reply: Reply, nowMillis: number): void {
+    const receiver = this.#receivers.get(id);
+    if (!receiver) return;
     if (receiver.manner !== 'probe') this.#waitingSinceMillis = nowMillis;
-    if (receiver.manner !== 'follow' || reply.type === 'refused') this.forget(reply.id);
-    receiver.replied(reply, reply.id);
+    if (receiver.manner !== 'follow' || reply.error !== null) this.forget(id);
+    try {
+      receiver.replied(reply, id);
+    } catch (error) {
+      if (!(error instanceof ProtobufError)) throw error;
+      this.move(`its reply cannot be read: ${error.message}`);
+    }
   }
 }
 
-function copyOf({ kind, pair }: WatchRow): WatchRow {
-  const [key, value] = [new Uint8Array(pair.key), new Uint8Array(pair.value)];
-  return { kind, pair: { ...pair, key, value } };
+function loginOf(login: Login | undefined): Writable<v1.BatchRequest['login']> {
+  if (login === undefined) return null;
+  if ('token' in login) return { $case: 'token', value: login.token };
+  return { $case: 'user', value: { name: login.user, password: login.password } };
 }
 
-function readReply(frame: Uint8Array): ClientReply | null {
+function readMessage(frame: Uint8Array): Decoded<v1.BatchResponse> | null {
   try {
-    return decodeReply(frame);
+    return batchResponseOf(frame);
   } catch {
     return null;
   }

@@ -10,20 +10,20 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
-import { encodeRequest } from '../../wire/client/client-codec.js';
-import type { ClientReply, ClientRequest } from '../../wire/client/client-messages.js';
+import { type EncodedCall, responseOf } from '../../wire/client/api.js';
+import type { Consistency } from '../../wire/client/client-messages.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
-import type { Link, Receiver } from './link.js';
+import type { Link, Receiver, Reply } from './link.js';
 import { isFinal, nextStep } from './routing.js';
 import type { Targets } from './search.js';
 
 /** A request before it has an id. */
-export type Question = ClientRequest extends infer R
-  ? R extends ClientRequest
-    ? Omit<R, 'id'>
-    : never
-  : never;
+export interface Question extends EncodedCall {
+  /** @default it is no read */
+  readonly consistency?: Consistency | undefined;
+  /** It removes this member. @default it does not */
+  readonly removes?: string | undefined;
+}
 
 /** Deadline and abort signal of a request. */
 export interface RequestLimits {
@@ -48,7 +48,7 @@ class PlainRequest implements Receiver {
   readonly manner = 'request';
   readonly question: Question;
   readonly deadlineMillis: number;
-  readonly resolve: (reply: ClientReply) => void;
+  readonly resolve: (response: unknown) => void;
   readonly reject: (error: unknown) => void;
   readonly #owner: Requests;
   id = 0;
@@ -66,7 +66,7 @@ class PlainRequest implements Receiver {
     owner: Requests,
     question: Question,
     deadlineMillis: number,
-    settle: { resolve: (reply: ClientReply) => void; reject: (error: unknown) => void },
+    settle: { resolve: (response: unknown) => void; reject: (error: unknown) => void },
   ) {
     this.#owner = owner;
     this.question = question;
@@ -75,7 +75,7 @@ class PlainRequest implements Receiver {
     this.reject = settle.reject;
   }
 
-  replied(reply: ClientReply): void {
+  replied(reply: Reply): void {
     this.#owner.replied(this, reply);
   }
 }
@@ -113,17 +113,15 @@ export class Requests {
 
   /**
    * Repeats a request until it is answered.
+   * @returns the decoded response
    * @throws QuorateError a final error, or the reason why it timed out. If aborted, the signal's
    *   reason.
    */
-  ask(question: Question, limits: RequestLimits): Promise<ClientReply> {
+  ask(question: Question, limits: RequestLimits): Promise<unknown> {
     const { signal } = limits;
     if (signal?.aborted) return Promise.reject(abortReason(signal));
-    const isFresh = 'consistency' in question && question.consistency !== 'stale';
+    const isFresh = (question.consistency ?? 'stale') !== 'stale';
     const awaits = isFresh ? this.#writes.doubt : null;
-    // A request that is sent at once is also encoded at once, which finds the same faults.
-    const fault = this.#link.isOpen && awaits === null ? null : requestFault(question);
-    if (fault) return Promise.reject(fault);
     return new Promise((resolve, reject) => {
       const settle = { resolve, reject };
       const request = new PlainRequest(this, question, limits.deadlineMillis, settle);
@@ -133,11 +131,7 @@ export class Requests {
         const abort = () => this.#fail(request, abortReason(signal));
         request.watch = new AbortWatch(signal, abort);
       }
-      try {
-        this.#put(request);
-      } catch (error) {
-        this.#fail(request, wordingFault(error));
-      }
+      this.#put(request);
     });
   }
 
@@ -176,16 +170,15 @@ export class Requests {
   }
 
   /** For PlainRequest only. */
-  replied(request: PlainRequest, reply: ClientReply): void {
+  replied(request: PlainRequest, { error, response }: Reply): void {
     if (!this.#open.has(request)) return;
-    request.id = 0;
-    if (reply.type !== 'refused') {
+    if (error === null) {
+      this.#succeed(request, responseOf(request.question.responseType, response));
       this.#failures = 0;
       this.#link.served();
-      this.#succeed(request, reply);
       return;
     }
-    const { error } = reply;
+    request.id = 0;
     if (isFinal(error.code)) {
       const done = doneBefore(request, error);
       if (done) this.#succeed(request, done);
@@ -209,7 +202,8 @@ export class Requests {
     }
     request.id = this.#link.expect(request);
     request.attempts += 1;
-    this.#link.post({ ...request.question, id: request.id } as ClientRequest);
+    const { method, request: bytes } = request.question;
+    this.#link.post({ id: request.id, method, request: bytes });
   }
 
   #putLater(delayMillis: number): void {
@@ -219,10 +213,10 @@ export class Requests {
     });
   }
 
-  #succeed(request: PlainRequest, reply: ClientReply): void {
+  #succeed(request: PlainRequest, response: unknown): void {
     this.#open.delete(request);
     request.watch?.stop();
-    request.resolve(reply);
+    request.resolve(response);
   }
 
   #fail(request: PlainRequest, error: unknown): void {
@@ -235,14 +229,14 @@ export class Requests {
   #lateness(request: PlainRequest): QuorateError {
     const { error, question } = request;
     const { said } = this.#link;
-    if (changes.has(question.type) && (request.isInDoubt || request.id !== 0)) {
+    if (changes.has(question.method) && (request.isInDoubt || request.id !== 0)) {
       const why = said ?? error?.message ?? `no answer from ${this.#link.address}`;
       return new QuorateError(
         'TIMEOUT',
         `not confirmed in time; it may still take effect (${why})`,
       );
     }
-    const isLinearizable = 'consistency' in question && question.consistency === 'linearizable';
+    const isLinearizable = question.consistency === 'linearizable';
     const other = isLinearizable ? '; a stale read (--stale) needs no leader' : '';
     if (request.awaits !== null && this.#link.lostCluster === null) {
       const why = `an earlier write of this client is still in doubt (${this.#writes.trouble})`;
@@ -260,32 +254,15 @@ export class Requests {
 }
 
 /** Requests for a change. One that was sent may take effect without an answer. */
-const changes: ReadonlySet<Question['type']> = new Set<Question['type']>([
-  'setPolicy',
-  'leave',
-  'transferLeader',
-  'removeMember',
+const changes: ReadonlySet<string> = new Set([
+  'SetPolicy',
+  'Leave',
+  'TransferLeader',
+  'RemoveMember',
 ]);
 
-/** Why a request cannot be encoded, before it is queued with others; null if it can. */
-export function requestFault(question: Question): QuorateError | null {
-  try {
-    encodeRequest({ ...question, id: 1 } as ClientRequest);
-    return null;
-  } catch (error) {
-    return wordingFault(error);
-  }
-}
-
-function wordingFault(error: unknown): QuorateError {
-  if (!(error instanceof WireError)) throw error;
-  return new QuorateError('BAD_REQUEST', `the request cannot be sent: ${error.message}`);
-}
-
 /** If a repeated removal does not find the member, the first attempt removed it. */
-function doneBefore(request: PlainRequest, error: ErrorInfo): ClientReply | null {
-  const { question } = request;
-  if (question.type !== 'removeMember' && question.type !== 'leave') return null;
-  if (error.code !== 'NOT_FOUND' || request.attempts < 2) return null;
-  return { type: 'done', id: 0, message: `${question.name} is not a member any more` };
+function doneBefore({ question: { removes }, attempts }: PlainRequest, error: ErrorInfo) {
+  if (removes === undefined || error.code !== 'NOT_FOUND' || attempts < 2) return null;
+  return { message: `${removes} is not a member any more` };
 }

@@ -14,19 +14,18 @@ import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
 import type { Rng } from '../../base/rng.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
-import type { ClientReply } from '../../wire/client/client-messages.js';
-import { encodeCommand } from '../../wire/log/command-codec.js';
+import { methods, responseOf } from '../../wire/client/api.js';
 import type { ClientSettings } from '../options.js';
 import {
   Backlog,
   type Caller,
   type CommandOwner,
-  fillerUnder,
+  type Outcome,
   type SessionCommand,
   type Work,
 } from './backlog.js';
 import type { ClusterMove } from './cluster-binding.js';
-import type { Link, Receiver } from './link.js';
+import type { Link, Receiver, Reply } from './link.js';
 import type { RequestsDeps } from './requests.js';
 import { isFinal, nextStepOfCommand } from './routing.js';
 import type { Targets } from './search.js';
@@ -181,34 +180,26 @@ export class Session implements CommandOwner {
   }
 
   /** For SessionCommand only. */
-  replied(command: SessionCommand, reply: ClientReply, id: number): void {
+  replied(command: SessionCommand, reply: Reply, id: number): void {
     // It was taken back and has no sequence number: this reply is for an obsolete copy.
     if (command.isGone || command.outcome || command.sequence === 0) return;
-    if (reply.type === 'commandReply') {
-      const { reply: word } = reply;
-      if (word.kind !== 'refused') this.#done(command, word);
-      else if (word.error.code === 'SESSION_EXPIRED') {
-        // An older copy may belong to an older session.
-        if (command.id === id) this.#sessionUnknown(command);
-      } else if (word.error.code === 'OUT_OF_ORDER' || word.error.code === 'OVERLOADED') {
-        // The session has no trace of the command: it must still be executed.
-        if (command.id === id) this.#refused(command, word.error);
-      } else this.#done(command, word);
-      return;
-    }
-    if (reply.type === 'refused') this.#notPassedOn(command, reply.error, id);
+    const { error } = reply;
+    if (reply.isApplied || error === null) this.#done(command, outcomeOf(command, reply));
+    else if (error.code !== 'SESSION_EXPIRED') this.#notApplied(command, error, id);
+    // An older copy may belong to an older session.
+    else if (command.id === id) this.#sessionUnknown(command);
   }
 
-  /** A server has not passed a copy of this command to the state machine. */
-  #notPassedOn(command: SessionCommand, error: ErrorInfo, id: number): void {
+  /** A copy of this command has left no trace in the session. */
+  #notApplied(command: SessionCommand, error: ErrorInfo, id: number): void {
     // Another copy may have been applied before the login ended.
     if (isOfLogin(error) && command.copies > 1) this.#sessionExpired(error.message);
-    // It is about a copy of what the filler has replaced.
-    else if (command.isFiller && command.id !== id) return;
-    else if (isFinal(error.code)) this.#replaceByFiller(command, error);
+    // It is about a copy from before the command was skipped.
+    else if (command.isSkipped && command.id !== id) return;
+    else if (isFinal(error.code)) this.#skip(command, error);
     // An error of an older copy says nothing about the newer one.
     else if (command.id !== id) return;
-    else if (isGivenUp(command, error)) this.#replaceByFiller(command, error);
+    else if (isGivenUp(command, error)) this.#skip(command, error);
     else this.#refused(command, error);
   }
 
@@ -249,47 +240,40 @@ export class Session implements CommandOwner {
       this.#lastSequence += 1;
       command.sequence = this.#lastSequence;
       this.#sent.push(command);
-      command.tag(this.#tag(command));
       this.#transmit(command, nowMillis);
       this.#next += 1;
     }
     this.#link.flush();
   }
 
-  #tag(command: SessionCommand) {
-    const acknowledgedBelow = (this.#sent.at(0) as SessionCommand).sequence;
-    return { session: this.#session, sequence: command.sequence, acknowledgedBelow };
-  }
-
   #transmit(command: SessionCommand, nowMillis: number): void {
     command.sentMillis = nowMillis;
     command.copies += 1;
     command.id = this.#link.expect(command);
-    const { id, encoded } = command;
-    this.#link.post({ type: 'command', id, command: encoded as Uint8Array });
+    const { id, call, sequence, isSkipped: skip } = command;
+    const { method, request } = call;
+    const acknowledgedBelow = (this.#sent.at(0) as SessionCommand).sequence;
+    const session = this.#session;
+    this.#link.post({ id, method, request, session, sequence, acknowledgedBelow, skip });
   }
 
   #register(): void {
     if (this.#registering) return;
     this.#registering = true;
     const receiver: Receiver = { manner: 'request', replied: (reply) => this.#registered(reply) };
-    const id = this.#link.expect(receiver);
-    const command = encodeCommand({ op: 'registerSession' });
-    this.#link.post({ type: 'command', id, command });
+    this.#link.post({ id: this.#link.expect(receiver), method: methods.openSession.name });
     this.#link.flush();
   }
 
-  #registered(reply: ClientReply): void {
+  #registered({ error, response }: Reply): void {
     this.#registering = false;
-    if (reply.type === 'commandReply' && reply.reply.kind === 'session') {
-      this.#session = reply.reply.session;
+    if (error === null) {
+      this.#session = responseOf(methods.openSession.responseType, response).session;
       this.#failures = 0;
       this.#link.served();
       this.#pump();
       return;
     }
-    const error = errorIn(reply);
-    if (!error) return;
     if (!isFinal(error.code)) {
       this.#goOn(error, 0);
       return;
@@ -297,8 +281,8 @@ export class Session implements CommandOwner {
     this.#waiting.failAll(QuorateError.from(error));
   }
 
-  #done(command: SessionCommand, reply: NonNullable<SessionCommand['outcome']>): void {
-    command.outcome = reply;
+  #done(command: SessionCommand, outcome: Outcome): void {
+    command.outcome = outcome;
     this.#failures = 0;
     this.#hangs = 0;
     this.#attempts = 0;
@@ -358,17 +342,16 @@ export class Session implements CommandOwner {
 
   /** No server will pass this command on: fails its callers, unless another copy is applied,
    * and uses up its number. */
-  #replaceByFiller(command: SessionCommand, error: ErrorInfo): void {
-    if (command.isFiller) {
-      // Not even the filler was accepted: this session is useless.
+  #skip(command: SessionCommand, error: ErrorInfo): void {
+    if (command.isSkipped) {
+      // Not even a skip was accepted: this session is useless.
       this.#sessionExpired();
       return;
     }
     // Another copy may get through: before the store is full, say, or after it has room again.
     if (command.copies > 1) command.error = error;
     else command.fail(QuorateError.from(error));
-    command.isFiller = true;
-    command.encoded = encodeCommand(fillerUnder(this.#tag(command)));
+    command.isSkipped = true;
     command.id = 0;
     const place = command.sequence - (this.#sent.at(0) as SessionCommand).sequence;
     this.#next = Math.min(this.#next, place);
@@ -453,12 +436,12 @@ const noLeader = { code: 'NO_LEADER', message: null } as const;
 
 /** While a disk is full, a write without a waiting caller must not block the writes behind it: one
  * of them may be the trim that frees space. */
-function isGivenUp({ waiters, isFiller }: SessionCommand, { code }: ErrorInfo): boolean {
-  return code === 'DISK_FAILED' && waiters.length === 0 && !isFiller;
+function isGivenUp({ waiters, isSkipped }: SessionCommand, { code }: ErrorInfo): boolean {
+  return code === 'DISK_FAILED' && waiters.length === 0 && !isSkipped;
 }
 
 function isOfLogin({ code }: ErrorInfo): boolean {
-  return code === 'UNAUTHENTICATED' || code === 'LOGIN_EXPIRED' || code === 'PERMISSION_DENIED';
+  return code === 'UNAUTHENTICATED' || code === 'LOGIN_EXPIRED';
 }
 
 function drop(command: SessionCommand, error: QuorateError): void {
@@ -466,8 +449,9 @@ function drop(command: SessionCommand, error: QuorateError): void {
   command.fail(error);
 }
 
-function errorIn(reply: ClientReply): ErrorInfo | null {
-  if (reply.type === 'refused') return reply.error;
-  if (reply.type === 'commandReply' && reply.reply.kind === 'refused') return reply.reply.error;
-  return null;
+/** @throws ProtobufError */
+function outcomeOf(command: SessionCommand, { error, response, isSkipped }: Reply): Outcome {
+  // Without this error, its callers have already got one.
+  if (isSkipped) return { error: command.error ?? { code: 'TIMEOUT', message: 'it was skipped' } };
+  return error ? { error } : { response: responseOf(command.call.responseType, response) };
 }

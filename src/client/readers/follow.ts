@@ -1,6 +1,7 @@
 /**
- * Follows a stream, or all streams with a prefix, across connections and servers. The grant depends
- * on the size of the records. Invariant: no record is skipped. After a loss, the follow continues
+ * Follows a stream, or all streams with a prefix, across connections and servers.
+ *
+ * Invariant: no record is skipped. After a loss, the follow continues
  * behind the last record received. It ends with TRIMMED if the server does not keep that place any
  * more, or if a cluster that replaced the former one has lost records that the follow received.
  * The follow of a stream ends with NOT_FOUND when that stream is deleted.
@@ -8,22 +9,19 @@
 
 import { QuorateError } from '../../base/errors.js';
 import type { GroupName } from '../../machine/commands/group-commands.js';
+import { callOf, type EncodedCall, methods, responseOf } from '../../wire/client/api.js';
 import type {
-  ClientReply,
-  ClientRequest,
   FollowOrigin,
   PrefixPosition,
   StreamRecord,
 } from '../../wire/client/client-messages.js';
 import type { ClusterMove } from '../link/cluster-binding.js';
+import { recordOf } from '../support/messages.js';
 import type { PrefixRecord, StreamFollow } from '../types/calls.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';
 
-const creditRecordsFirst = 64;
-const creditRecordsMin = 8;
-const creditRecordsMax = 8192;
-/** Maximum bytes of records granted but not read, estimated by the mean size of those received. */
-const creditBytes = 8 * 1024 * 1024;
+/** The memory of a record besides its data, bytes. */
+const recordBytes = 128;
 
 /** A follow as the program requested it. */
 interface FollowPlan {
@@ -85,43 +83,7 @@ export class Follows extends Readers<Open> {
   }
 }
 
-/** Grants as many records as fit into `creditBytes`. */
-abstract class RecordsReader<Item extends StreamRecord> extends Reader<Item> {
-  /** Records that the server may still send. */
-  #granted = 0;
-  #creditTarget = creditRecordsFirst;
-  #meanBytes = 0;
-
-  /** The credit of a new request. */
-  protected firstCredit(): number {
-    this.#granted = Math.max(1, this.#creditTarget - this.length);
-    return this.#granted;
-  }
-
-  /** Gives records to the program. @param sent how many the server has sent for them */
-  protected giveAll(records: readonly Item[], sent: number): void {
-    this.#granted = Math.max(0, this.#granted - sent);
-    for (const record of records) {
-      this.#meanBytes += (record.data.length - this.#meanBytes) / 16;
-      this.give(record);
-    }
-    this.grantMore();
-  }
-
-  /** Grants more when half of the target is used up. */
-  protected grantMore(): void {
-    if (this.id === 0) return;
-    const fitting = Math.floor(creditBytes / Math.max(1, this.#meanBytes));
-    this.#creditTarget = Math.min(Math.max(fitting, creditRecordsMin), creditRecordsMax);
-    const held = this.#granted + this.length;
-    if (held > this.#creditTarget / 2) return;
-    const records = this.#creditTarget - held;
-    this.#granted += records;
-    this.grant(records);
-  }
-}
-
-class Follow extends RecordsReader<StreamRecord> {
+class Follow extends Reader<StreamRecord> {
   readonly #plan: FollowPlan;
   /** 0 until the server has reported the first record that it keeps. */
   #nextSeq: number;
@@ -148,23 +110,16 @@ class Follow extends RecordsReader<StreamRecord> {
     } else if ((this.#streamId ?? 0) > sharedIndex) this.#streamId = undefined;
   }
 
-  protected question(id: number): ClientRequest {
+  protected question(): EncodedCall {
     const { stream, key } = this.#plan;
     const sharedIndex = this.#sharedIndex;
-    return {
-      type: 'follow',
-      id,
-      stream,
-      fromSeq: this.#nextSeq,
-      ...(sharedIndex !== null && { origin: { ...this.#last, sharedIndex } }),
-      ...(key !== undefined && { key }),
-      ...(this.#streamId !== undefined && { existedAt: this.#streamId }),
-      credit: this.firstCredit(),
-    };
+    const origin = sharedIndex === null ? null : { ...this.#last, sharedIndex };
+    const position = { fromSeq: this.#nextSeq, streamId: this.#streamId, origin };
+    return callOf(methods.follow, { stream, key, ...position });
   }
 
-  protected take(reply: ClientReply): void {
-    if (reply.type !== 'records') return;
+  protected take(response: Uint8Array): void {
+    const reply = responseOf(methods.follow.responseType, response);
     const { records } = reply;
     this.#sharedIndex = null;
     if (reply.streamId !== 0) this.#streamId = reply.streamId;
@@ -177,11 +132,11 @@ class Follow extends RecordsReader<StreamRecord> {
       const { index, term, timeMillis } = last;
       this.#last = { index, term, timeMillis };
     }
-    this.giveAll(fresh, records.length);
+    for (const record of fresh) this.give(recordOf(record), recordBytes + record.data.length);
   }
 }
 
-class PrefixFollow extends RecordsReader<PrefixRecord> {
+class PrefixFollow extends Reader<PrefixRecord> {
   readonly #prefix: string;
   #position: PrefixPosition;
 
@@ -203,20 +158,19 @@ class PrefixFollow extends RecordsReader<PrefixRecord> {
     }
   }
 
-  protected question(id: number): ClientRequest {
-    const credit = this.firstCredit();
-    return { type: 'followPrefix', id, prefix: this.#prefix, position: this.#position, credit };
+  protected question(): EncodedCall {
+    return callOf(methods.followPrefix, { prefix: this.#prefix, after: this.#position });
   }
 
-  protected take(reply: ClientReply): void {
-    if (reply.type !== 'prefixRecords') return;
-    const { records, beganAt } = reply;
+  protected take(response: Uint8Array): void {
+    const { records, beganAt } = responseOf(methods.followPrefix.responseType, response);
     const { index, stream, seq } = records.at(-1) ?? this.#position;
     this.#position = { index, stream, seq, beganAt };
-    const given = records.map((record) => {
-      return { ...record, position: `${record.index}:${record.seq}:${beganAt}:${record.stream}` };
-    });
-    this.giveAll(given, given.length);
+    for (const record of records) {
+      const position = `${record.index}:${record.seq}:${beganAt}:${record.stream}`;
+      const item = { ...recordOf(record), stream: record.stream, position };
+      this.give(item, recordBytes + record.data.length);
+    }
   }
 }
 
@@ -232,13 +186,11 @@ class GroupWait extends Reader<true> {
   /** The consumer loses its lease, and ends the wait itself. */
   moved(): void {}
 
-  protected question(id: number): ClientRequest {
-    return { type: 'awaitGroup', id, ...this.#group };
+  protected question(): EncodedCall {
+    return callOf(methods.awaitGroup, this.#group);
   }
 
   protected take(): void {
-    this.give(true);
+    this.give(true, 0);
   }
-
-  protected grantMore(): void {}
 }

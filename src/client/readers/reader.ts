@@ -13,10 +13,14 @@ import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
 import type { Rng } from '../../base/rng.js';
-import type { ClientReply, ClientRequest } from '../../wire/client/client-messages.js';
-import type { Link, Receiver } from '../link/link.js';
+import type { EncodedCall } from '../../wire/client/api.js';
+import type { Link, Receiver, Reply } from '../link/link.js';
 import { isFinalForReader, nextStep } from '../link/routing.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
+
+/** Most bytes that are on their way to a reader or wait for its program. One response may exceed
+ * it, and so may a revision. */
+const spaceBytes = 1024 * 1024;
 
 /** What readers work with. */
 export interface ReaderDeps {
@@ -86,8 +90,14 @@ export abstract class Reader<Item> implements Receiver {
   readonly #ended: (gone: this) => void;
   readonly #abort: AbortWatch | null = null;
   readonly #items = new Queue<Item>();
+  /** Bytes of each item, and of all of them. */
+  readonly #sizes = new Queue<number>();
+  #itemsBytes = 0;
+  /** Bytes that the server may still send. */
+  #granted = 0;
   readonly #waiting = new Queue<Waiting<Item>>();
   #error: unknown = null;
+  /** The id of the request on the stream in use; 0: the server has no such request. */
   #id = 0;
   #failures = 0;
   #isOpen = true;
@@ -100,22 +110,14 @@ export abstract class Reader<Item> implements Receiver {
     else if (signal) this.#abort = new AbortWatch(signal, () => this.fail(abortReason(signal)));
   }
 
-  /** The request, from the first item that was not received yet, with a first grant. */
-  protected abstract question(id: number): ClientRequest;
+  /** The request, from the first item that was not received yet. */
+  protected abstract question(): EncodedCall;
 
-  /** Handles a reply that is not an error. */
-  protected abstract take(reply: ClientReply): void;
-
-  /** The program has read an item, or waits for one: more may be granted. */
-  protected abstract grantMore(): void;
+  /** Handles a response. @throws ProtobufError */
+  protected abstract take(response: Uint8Array): void;
 
   get isOpen(): boolean {
     return this.#isOpen;
-  }
-
-  /** The id of the request on the stream in use; 0: the server has no such request. */
-  get id(): number {
-    return this.#id;
   }
 
   /** Items that wait for the program. */
@@ -132,7 +134,8 @@ export abstract class Reader<Item> implements Receiver {
       return;
     }
     this.#id = link.expect(this);
-    link.post(this.question(this.#id));
+    this.#granted = Math.max(0, spaceBytes - this.#itemsBytes);
+    link.post({ id: this.#id, ...this.question(), credit: this.#granted });
   }
 
   /** The stream has ended, and with it the request on the server. */
@@ -140,17 +143,18 @@ export abstract class Reader<Item> implements Receiver {
     this.#id = 0;
   }
 
-  replied(reply: ClientReply, id: number): void {
+  replied({ error, response }: Reply, id: number): void {
     if (id !== this.#id) return;
     const { link, clock, rng } = this.deps;
-    if (reply.type !== 'refused') {
+    if (error === null) {
       this.#failures = 0;
       link.served();
-      this.take(reply);
+      this.#granted -= response.length;
+      this.take(response);
+      this.#grantMore();
       return;
     }
     this.forgetStream();
-    const { error } = reply;
     if (isFinalForReader(error)) {
       this.fail(QuorateError.from(error));
       return;
@@ -172,7 +176,7 @@ export abstract class Reader<Item> implements Receiver {
 
   next(): Promise<Result<Item>> {
     const next = this.#next();
-    this.grantMore();
+    this.#grantMore();
     return next;
   }
 
@@ -197,20 +201,27 @@ export abstract class Reader<Item> implements Receiver {
     this.close();
   }
 
-  /** Gives an item to the program. @returns false if it waits until it is read. */
-  protected give(item: Item): boolean {
+  /** Gives an item to the program. @param bytes what it takes while it waits to be read */
+  protected give(item: Item, bytes: number): void {
     const waiting = this.#waiting.shift();
-    if (waiting) waiting.resolve({ done: false, value: item });
-    else this.#items.push(item);
-    return waiting !== undefined;
+    if (waiting) return waiting.resolve({ done: false, value: item });
+    this.#items.push(item);
+    this.#sizes.push(bytes);
+    this.#itemsBytes += bytes;
   }
 
-  protected grant(amount: number): void {
-    this.deps.link.post({ type: 'credit', id: this.#id, amount });
+  /** Grants more when half of the space is free. What is not an item yet takes no space, or the end
+   * of a large revision could never arrive. */
+  #grantMore(): void {
+    const credit = spaceBytes - this.#granted - this.#itemsBytes;
+    if (this.#id === 0 || credit < spaceBytes / 2) return;
+    this.#granted += credit;
+    this.deps.link.post({ id: this.#id, credit });
   }
 
   #next(): Promise<Result<Item>> {
     const item = this.#items.shift();
+    this.#itemsBytes -= this.#sizes.shift() ?? 0;
     if (item !== undefined) return Promise.resolve({ done: false, value: item });
     if (this.#error !== null) {
       const error = this.#error;
@@ -229,7 +240,7 @@ export abstract class Reader<Item> implements Receiver {
     this.#ended(this);
     if (this.#id === 0) return true;
     const { link } = this.deps;
-    link.post({ type: 'cancel', id: this.#id });
+    link.post({ id: this.#id, cancel: true });
     link.forget(this.#id);
     this.#id = 0;
     return true;

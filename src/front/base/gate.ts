@@ -66,7 +66,7 @@ export interface Credentials {
 }
 
 /** The interfaces of a server. `etcd` and `quorate.v1` are served by gRPC and as JSON. */
-export type Protocol = 'native' | 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metrics';
+export type Protocol = 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metrics';
 
 /** Executes the writes of a client. */
 export type Writer = Pick<ServerSession, 'execute'>;

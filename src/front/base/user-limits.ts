@@ -14,8 +14,8 @@ import type { ReplicaApi } from '../../replica/api.js';
 /** Operations that are not counted, by their names in the protocols. An error would end all watches
  * on a stream of etcd, so `Watch` has only the other limit. */
 const uncounted: ReadonlySet<string> = new Set([
-  ...['renewLeases', 'LeaseKeepAlive', 'KeepAlive', 'revokeLease', 'LeaseRevoke', 'RevokeLease'],
-  ...['closeSession', 'CloseSession', 'RenewLeases', 'Watch', 'progress'],
+  ...['RenewLeases', 'LeaseKeepAlive', 'KeepAlive', 'LeaseRevoke', 'RevokeLease'],
+  ...['CloseSession', 'Watch'],
 ]);
 
 /** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest timeout. */

@@ -331,7 +331,7 @@ class Observer {
       if (this.#call.isOver) return;
       this.#leader = null;
       if (first !== undefined) this.#send(first, revision);
-      const all = { only: null, previous: false, credit: Number.MAX_SAFE_INTEGER };
+      const all = { only: null, previous: false };
       const error = this.#watches.watch(0, {
         ...queueOf(this.#name),
         ...all,

@@ -21,8 +21,8 @@ import type { Call, MessageReceiver } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
-import { watchedBytes } from '../../wire/client/client-codec.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
+import { watchedBytes } from '../../wire/client/client-messages.js';
 import { denialOf, type Handlers, passOf } from '../grpc/guarded-calls.js';
 import { type EtcdContext, responseLimits } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
@@ -278,7 +278,6 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       revision: startRevision,
       only: noPuts ? 'delete' : noDeletes ? 'put' : null,
       previous: request.prev_kv,
-      credit: Number.MAX_SAFE_INTEGER,
     });
     // The request is valid, so only this server cannot serve it now.
     if (error !== null) return this.#sendAway();

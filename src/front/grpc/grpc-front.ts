@@ -188,7 +188,8 @@ export class GrpcFront implements Front {
   }
 
   usages(): readonly Usage[] {
-    return [{ name: 'grpc-requests', unit: 'bytes', ...this.#memory }];
+    const ofApis = this.apis.flatMap((api) => api.usages?.() ?? []);
+    return [{ name: 'grpc-requests', unit: 'bytes', ...this.#memory }, ...ofApis];
   }
 
   /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */

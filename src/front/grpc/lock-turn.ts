@@ -126,8 +126,7 @@ export class LockTurn {
     const listener = { mayReport: () => true, reported: seen, ended: seen };
     const watches = this.#backend.replica.watches(listener);
     this.#watches = watches;
-    const credit = Number.MAX_SAFE_INTEGER;
-    const request = { revision, only: 'delete', previous: false, credit } as const;
+    const request = { revision, only: 'delete', previous: false } as const;
     for (const [id, range] of keys.entries()) {
       const error = watches.watch(id, { ...request, ...range });
       if (error !== null) return this.fail(error);

@@ -132,6 +132,7 @@ export class BatchedCall implements Call<object> {
   }
 }
 
-function unused(): never {
-  assert(false, 'a call in a batch ends with a response or an error');
+/** Stands for a member of `Call` that no method of the service uses with such a call. */
+export function unused(): never {
+  assert(false, 'the method does not use this member of its call');
 }

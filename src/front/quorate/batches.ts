@@ -53,6 +53,12 @@ const checkMillis = 100;
 
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
 
+const needsProof: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message:
+    'authentication is off: use the secret (--secret-file) without TLS options, or a client certificate',
+};
+
 const tooMany: ErrorInfo = {
   code: 'OVERLOADED',
   message: 'this server has too many clients: use another server, or end some clients',
@@ -120,14 +126,14 @@ export class Batches {
   open(call: Call<BatchResponse>): Batch {
     const { clientsMax, operatorsMax } = this.#settings;
     const { size } = this.#open;
-    const isRejected = size >= clientsMax + operatorsMax;
-    if (isRejected) {
+    if (call.client.needsLogin && !this.#deps.gate.mayHaveUsers) call.fail(grpcError(needsProof));
+    else if (size >= clientsMax + operatorsMax) {
       this.#deps.log.warn({ streams: size }, 'client rejected: too many client connections');
       this.#rejected += 1;
       call.fail(grpcError(tooMany));
     }
     const batch = new Batch(call, this.#deps, size >= clientsMax ? clientsMax : null);
-    if (isRejected) return batch;
+    if (call.isOver) return batch;
     this.#open.set(batch, this.#deps.clock.monotonicMillis());
     if (this.#timer === null) this.#checkLater();
     return batch;

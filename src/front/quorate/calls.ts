@@ -4,11 +4,7 @@
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import {
-  idempotencyMillisDefault,
-  idempotencyMillisMax,
-  idempotencyTextBytesMax,
-} from '../../base/limits.js';
+import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Length } from '../../base/utf8.js';
 import type { Fence, QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
@@ -183,9 +179,6 @@ export function idempotent(
     throw badRequest(`idempotency_key is one line of at most ${idempotencyTextBytesMax} bytes`);
   }
   const idempotencyMillis = request.idempotencyMillis || idempotencyMillisDefault;
-  if (idempotencyMillis > idempotencyMillisMax) {
-    throw badRequest(`idempotency_millis is at most ${idempotencyMillisMax}`);
-  }
   return once(write, { idempotencyKey, idempotencyMillis }, call, target);
 }
 

@@ -93,7 +93,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
       order: (request) => {
         const op = operations.delete(request);
         if (op.end !== null && request.expectModRevision !== null) {
-          throw badRequest('an expected mod revision is for one key: use a transaction for more');
+          throw badRequest('an expected mod revision is for a single key: use a transaction');
         }
         return fenced(conditional(op, request.expectModRevision), claimOf(request.fence));
       },

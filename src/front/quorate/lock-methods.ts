@@ -284,7 +284,7 @@ class Observer {
       this.#first = outcome.value.first;
       call.send(leaderResponse(outcome.value));
       if (call.isOver) return;
-      const all = { only: null, previous: false, credit: Number.MAX_SAFE_INTEGER };
+      const all = { only: null, previous: false };
       const from = outcome.value.revision + 1;
       const error = this.#watches.watch(0, { ...this.#keys, ...all, revision: from });
       if (error !== null) call.fail(grpcError(error));

@@ -2,7 +2,7 @@
  * The method Watch. The watches of a connection share one listener and one timer, because a client
  * may have 100,000 of them.
  *
- * Invariant: a message without changes promises that all changes up to its revision were sent.
+ * Invariant: each message but the first promises that all earlier revisions were sent.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -81,17 +81,16 @@ class ConnectionWatches implements WatchListener {
   }
 
   begin(
-    what: Omit<Parameters<ClientWatches['watch']>[1], 'previous' | 'credit'>,
+    what: Omit<Parameters<ClientWatches['watch']>[1], 'previous'>,
     { previous, progressMillis }: Decoded<v1.WatchRequest>,
     call: Call<v1.WatchResponse>,
   ): void {
     const id = ++this.#lastId;
-    const credit = Number.MAX_SAFE_INTEGER;
-    const error = this.#watches.watch(id, { ...what, previous, credit });
+    const error = this.#watches.watch(id, { ...what, previous });
     if (error !== null) return call.fail(grpcError(error));
     const revision = what.revision - 1;
     this.#byId.set(id, { call, request: { previous, progressMillis }, revision, heldBack: [] });
-    call.onDrained(() => this.#watches.grant(id, 0));
+    call.onDrained(() => this.#watches.resume(id));
     whileServing(this.#backend, call, () => this.#forget(id));
     if (progressMillis > 0 && progressMillis < this.#progressMillis) {
       this.#reportProgressIn(progressMillis);

@@ -234,11 +234,9 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
     return null;
   }
 
-  grant(id: number, bytes: number): void {
+  resume(id: number): void {
     const watch = this.#watches.get(id);
-    if (watch === undefined) return;
-    watch.credit = Math.min(watch.credit + bytes, Number.MAX_SAFE_INTEGER);
-    if (watch.place === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
+    if (watch?.place === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
   }
 
   cancel(id: number): void {

@@ -15,8 +15,8 @@ import type { KeyReader } from '../../machine/keys/key-reader.js';
 import type { KeySpan } from '../../machine/keys/key-span.js';
 import type { KeyBook } from '../../machine/keys/key-values.js';
 import type { KeyVersion } from '../../machine/keys/key-version.js';
-import { watchedBytes } from '../../wire/client/client-codec.js';
 import type { WatchRequest, WatchRow } from '../../wire/client/client-messages.js';
+import { watchedBytes } from '../../wire/client/client-messages.js';
 import type { WatchListener } from '../api.js';
 import { behindAllKeys, type Watcher, WatchIndex } from './watch-index.js';
 
@@ -257,7 +257,6 @@ export class WatcherGroup {
   ): void {
     const { id, owner } = watch;
     const revision = this.#next;
-    watch.credit -= bytes;
     // A part above the limit is a single change. Its two values may not fit in one frame.
     const alone = bytes > partBytesMax ? rows.slice(0, -1) : [];
     if (alone.length > 0) owner.listener.reported(id, { revision, rows: alone, more: true });
@@ -291,7 +290,7 @@ interface Reporter {
 }
 
 /**
- * One watch on the server: its keys, its position and its credit. There may be 100,000 of them, so
+ * One watch on the server: its keys and its position. There may be 100,000 of them, so
  * it has few fields and no closures or lists of its own.
  */
 export class KeyWatch implements Watcher {
@@ -301,8 +300,6 @@ export class KeyWatch implements Watcher {
   readonly end: ByteText | null;
   readonly only: 'put' | 'delete' | null;
   readonly previous: boolean;
-  /** Bytes that may be sent before the client grants more. The last message may exceed it. */
-  credit: number;
   /** It has received everything before this revision, and perhaps more: see `WatcherGroup.next`. */
   next: number;
   /** How many changes of revision `next` are done. */
@@ -318,13 +315,12 @@ export class KeyWatch implements Watcher {
     this.end = request.end && (request.end.length === 0 ? behindAllKeys : byteText(request.end));
     this.only = request.only;
     this.previous = request.previous;
-    this.credit = request.credit;
     this.next = request.revision;
   }
 
   /** Whether it can receive something now. */
   get mayBeReported(): boolean {
-    return this.credit > 0 && this.owner.listener.mayReport(this.id);
+    return this.owner.listener.mayReport(this.id);
   }
 
   /** Whether it needs this change, the `offset`th of its revision. */

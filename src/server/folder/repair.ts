@@ -19,7 +19,8 @@ import type { Membership } from '../../raft/types.js';
 import { nodeClock } from '../../transport/api/node-clock.js';
 import { generatePeerKey } from '../../transport/api/peer-key.js';
 import { createClientDialer } from '../../transport/clients/client-dialer.js';
-import type { ClientRequest, ClusterStatus } from '../../wire/client/client-messages.js';
+import { callOf, methods } from '../../wire/client/api.js';
+import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ServerConfig } from '../config.js';
 import { statusOf } from '../remote-status.js';
 import type { OpenFolder } from './data-folder.js';
@@ -185,11 +186,4 @@ export function seedsOf(
 }
 
 /** A read that a leader answers only after a majority has confirmed it since the request. */
-const confirmed: ClientRequest = {
-  type: 'streams',
-  id: 1,
-  prefix: '',
-  after: '',
-  limit: 1,
-  consistency: 'linearizable',
-};
+const confirmed = callOf(methods.txn, {});

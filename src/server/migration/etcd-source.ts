@@ -10,13 +10,11 @@ import { readableMessage } from '../../base/tls-errors.js';
 import { AuthenticateRequest, AuthenticateResponse } from '../../generated/etcdserverpb/auth.js';
 import * as kv from '../../generated/etcdserverpb/kv.js';
 import * as lease from '../../generated/etcdserverpb/lease.js';
+import { MessageSplitter, prefixOf } from '../../grpc/message-splitter.js';
 import { decode, encode, type MessageType, type Writable } from '../../grpc/protobuf.js';
 
 /** Time limit of a call. etcd itself gives up after about 7 s, but a large page takes longer. */
 const answerMillis = 30_000;
-
-/** Before each message of gRPC: a byte that marks compression, and the length as u32. */
-const prefixBytes = 5;
 
 /** As a key, the lowest one; as the end of a range, "to the last key". */
 export const firstKey = Uint8Array.of(0);
@@ -139,8 +137,8 @@ export class EtcdSource {
       te: 'trailers',
       ...this.#token,
     });
-    const framed = encode(requestType, request, new Uint8Array(prefixBytes));
-    new DataView(framed.buffer, framed.byteOffset).setUint32(1, framed.length - prefixBytes);
+    const bytes = encode(requestType, request);
+    const framed = Buffer.concat([prefixOf(bytes.length), bytes]);
     const answers = answersOf(stream);
     // A proxy would end the watch with its requests.
     if (method === 'Watch/Watch') stream.write(framed);
@@ -177,24 +175,13 @@ function answersOf(stream: http2.ClientHttp2Stream): () => Promise<readonly Uint
   // The iterator reports it.
   stream.on('error', () => undefined);
   const chunks: AsyncIterator<Buffer> = stream[Symbol.asyncIterator]();
-  let rest: Buffer = Buffer.alloc(0);
-  const wanted = (): number => prefixBytes + (rest.length < prefixBytes ? 0 : rest.readUInt32BE(1));
+  const splitter = new MessageSplitter();
   return async () => {
-    while (rest.length < wanted()) {
-      const parts = [rest];
-      for (let missing = wanted() - rest.length; missing > 0; ) {
-        const chunk = await chunks.next();
-        if (chunk.done === true) throw new Error(why);
-        parts.push(chunk.value);
-        missing -= chunk.value.length;
-      }
-      rest = Buffer.concat(parts);
+    for (;;) {
+      const chunk = await chunks.next();
+      if (chunk.done === true) throw new Error(why);
+      const messages = splitter.add(chunk.value);
+      if (messages.length > 0) return messages;
     }
-    const complete: Uint8Array[] = [];
-    for (let end = wanted(); rest.length >= end; end = wanted()) {
-      complete.push(rest.subarray(prefixBytes, end));
-      rest = rest.subarray(end);
-    }
-    return complete;
   };
 }

@@ -23,7 +23,6 @@ const entriesKept = 16_384;
 const faults: Readonly<Record<MethodName['protocol'], RegExp>> = {
   grpc: /^(UNKNOWN|DEADLINE_EXCEEDED|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_LOSS)$/,
   batch: /^(TIMEOUT|NO_LEADER|LEADER_CHANGED|DISCONNECTED|BEHIND|STOPPING|DISK_FAILED)$/,
-  native: /^(TIMEOUT|NO_LEADER|LEADER_CHANGED|DISCONNECTED|BEHIND|STOPPING|DISK_FAILED)$/,
   zookeeper: /^(UNIMPLEMENTED|NOT_READ_ONLY)$/,
 };
 
@@ -91,7 +90,7 @@ export class SpanTracer implements Tracer {
     if (!budget.allows(begunAt)) return null;
     // All times of a trace get the same offset, so that they fit together.
     const offset = this.#clock.wallMillis() - begunAt;
-    const system = protocol === 'native' || protocol === 'batch' ? 'quorate' : protocol;
+    const system = protocol === 'batch' ? 'quorate' : protocol;
     const name = `${service || system}/${method}`;
     const attributes = { 'rpc.system.name': system, 'rpc.method': name };
     const options = { kind: otel.SpanKind.SERVER, startTime: offset + begunAt, attributes };

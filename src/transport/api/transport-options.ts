@@ -46,16 +46,9 @@ export interface TransportOptions {
   readonly gossipQueueBytesMax?: number;
   /** Bytes that may wait for each peer on `snapshot` before `send` refuses. @default 8 MiB */
   readonly snapshotQueueBytesMax?: number;
-  /** Bytes that may wait for each client before `send` refuses. @default 16 MiB */
-  readonly clientQueueBytesMax?: number;
-  /** Inbound sockets of all kinds. The limits for clients, connections and handshakes are lowered
+  /** Inbound sockets of all kinds. The limits for connections and handshakes are lowered
    * to fit. @default unlimited */
   readonly socketsMax?: number;
-  /** Client streams open at once, over all connections. @default 1000 */
-  readonly clientStreamsMax?: number;
-  /** Additional streams, which serve only operators. Other clients are rejected at their first
-   * request, so a few are enough. @default 32 */
-  readonly operatorStreamsMax?: number;
   /** libp2p connections that have not proved their key yet, over all hosts. @default 512 */
   readonly handshakesMax?: number;
   /** The same, for each remote host. @default 128 */
@@ -80,8 +73,6 @@ export interface TransportOptions {
   readonly redialMillisMax?: number;
   /** The link to a peer closes after this silence, milliseconds. @default 1000 */
   readonly peerSilenceMillisMax?: number;
-  /** The stream of a client closes after this silence, milliseconds. @default 15_000 */
-  readonly clientSilenceMillisMax?: number;
   /** A link that neither side keeps is closed after this, milliseconds. @default 10_000 */
   readonly unkeptMillisMax?: number;
   /** Longest time `stop` waits for queues to empty, milliseconds. @default 500 */
@@ -106,10 +97,7 @@ const transportDefaults = Object.freeze({
   controlQueueBytesMax: 4 * mebibyte,
   gossipQueueBytesMax: mebibyte,
   snapshotQueueBytesMax: 8 * mebibyte,
-  clientQueueBytesMax: 16 * mebibyte,
   socketsMax: Number.MAX_SAFE_INTEGER,
-  clientStreamsMax: 1000,
-  operatorStreamsMax: 32,
   handshakesMax: 512,
   handshakesPerHostMax: 128,
   // A libp2p handshake costs about 5 ms of CPU, so one host uses at most a tenth of a core.
@@ -122,7 +110,6 @@ const transportDefaults = Object.freeze({
   redialMillisMin: 100,
   redialMillisMax: 5000,
   peerSilenceMillisMax: 1000,
-  clientSilenceMillisMax: 15_000,
   unkeptMillisMax: 10_000,
   stopMillisMax: 500,
 }) satisfies Omit<CompleteOptions, 'privateKey' | 'host' | 'port' | 'mdns' | 'clusterName'>;
@@ -132,25 +119,25 @@ export function completeOptions(options: TransportOptions): CompleteOptions {
   const all = { ...transportDefaults, ...options };
   const eighth = Math.ceil(all.socketsMax / 8);
   const connections = all.socketsMax - eighth;
-  // Leave space for other servers, and for clients that have sent no request yet.
-  const clients =
-    connections - Math.ceil(connections / 16) - Math.min(all.operatorStreamsMax, eighth);
   return Object.freeze({
     ...all,
     handshakesMax: Math.min(all.handshakesMax, eighth),
     // One host with unfinished handshakes must leave space for others.
     handshakesPerHostMax: Math.min(all.handshakesPerHostMax, Math.ceil(eighth / 2)),
     connectionsMax: Math.min(all.connectionsMax, connections),
-    clientStreamsMax: Math.min(all.clientStreamsMax, clients),
-    operatorStreamsMax: Math.min(all.operatorStreamsMax, eighth),
   });
+}
+
+/** How many clients, and how many more operators, can keep a stream open with so many sockets. It
+ * leaves space for other servers, and for clients that have sent no request yet. */
+export function streamsFitting(socketsMax: number, operatorsWanted: number) {
+  const eighth = Math.ceil(socketsMax / 8);
+  const [connections, operators] = [socketsMax - eighth, Math.min(operatorsWanted, eighth)];
+  return { clients: connections - Math.ceil(connections / 16) - operators, operators };
 }
 
 /** Interval of the transport's ticks, milliseconds. */
 export const tickMillis = 250;
-
-/** After this silence, an end of a client stream sends a keepalive, milliseconds. */
-export const clientSpeakMillis = 1000;
 
 /**
  * Write buffer of a socket, bytes: enough for one write of a channel. Node's default of 16 KiB

@@ -74,44 +74,16 @@ export interface TransportHandlers {
   /** mDNS found a peer that announces the same cluster name. The announcement is not
    * authenticated. */
   discovered(peer: PeerId, addresses: readonly string[]): void;
-  /** A client opened a stream. */
-  client(stream: ClientStream): void;
 }
 
-/** What a client has proved to the server by its handshake. */
-export interface ClientProof {
-  /** Its IP address. */
-  readonly host: string;
-  readonly hasSecret: boolean;
-  /** The user that its certificate names. */
-  readonly certifiedName: string | undefined;
-  /** Nothing but a login can give it access, so it has none while authentication is off. */
-  readonly needsLogin: boolean;
-  /** Why it is not served, and what to do. It gets only this message. @default it is served */
-  readonly rejection?: string | undefined;
-}
-
-/** A stream between a client and a server: frames both ways, in order. */
+/** A call of Batch between a client and a server: encoded messages both ways, in order. */
 export interface ClientStream {
-  /** A random id of the client: the same on all its streams, at both ends. */
+  /** A random id of the client: the same on all its streams. */
   readonly clientId: string;
-  readonly remoteAddress: string;
-  /** The other end is on this machine, as in `LinkPath`. */
-  readonly isOnThisHost: boolean;
-  /** Set at the server, for a client that came by a socket. */
-  readonly proof?: ClientProof | undefined;
-  /** The other end is in this process. */
-  readonly isInProcess?: true;
-  /** Set if the server had already reached its limit of clients: this limit. Such a stream serves
-   * only operators. @default null: the limit was not reached */
-  readonly clientsMax?: number | null;
-  /** Upper bound of the time since the other end was last heard, milliseconds. An end that owes an
-   * answer sends keepalives several times a second. */
+  /** The time since anything has arrived, milliseconds. */
   readonly silentMillis: number;
-  /** Queues frames. All frames of one turn of the event loop are sent together. False: the queue is
-   * full and has taken nothing; wait for `onDrain`.
-   * @param owesMore the other end still waits for an answer. @default false */
-  send(frames: readonly Uint8Array[], owesMore?: boolean): boolean;
+  /** Queues frames. False: the queue is full and has taken nothing; wait for `onDrain`. */
+  send(frames: readonly Uint8Array[]): boolean;
   onFrames(handler: (frames: readonly Uint8Array[]) => void): void;
   onDrain(handler: () => void): void;
   /** Called once. `reason` is one line. */

@@ -17,9 +17,8 @@ import type { Usage } from '../../base/usage.js';
 import type { Address } from '../../wire/bytes/addresses.js';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../addresses/socket-path.js';
 import { listenFault } from '../api/listen-fault.js';
-import type { ClientProof } from '../api/transport.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
-import { certifiedProtocol, clientProtocol, clientTls, readIdentity } from './client-encryption.js';
+import { clientProtocol, clientTls, readIdentity } from './client-encryption.js';
 import { FairQueue } from './fair-queue.js';
 import { Floods } from './floods.js';
 import {
@@ -29,7 +28,6 @@ import {
   createTlsServer,
   type HttpHandler,
   type Protection,
-  untrusted,
 } from './http-access.js';
 import { NewConnection } from './new-connection.js';
 import { keepWritesShort } from './short-writes.js';
@@ -46,7 +44,7 @@ const silentMax = 16_384;
  * connect again at once, which costs more than keeping them. */
 const expiredPerSecondMax = 32;
 
-/** The shortest messages, bytes. Inside TLS, it is the keepalive of the native protocol. */
+/** The shortest messages, bytes. */
 const messageBytesMin = { plain: 8, inTls: 4 };
 
 /** While clients keep arriving, this many turns may pass without a new handshake. */
@@ -60,9 +58,6 @@ const countedMillis = 1000;
 /** How long a client may send nothing after its handshake, milliseconds. Pools connect early. */
 const silentInTlsMillisMax = 30_000;
 
-const needsProof =
-  'authentication is off: use the secret (--secret-file) without TLS options, or a client certificate';
-
 /** What the acceptor needs of the transport. */
 export interface ClientAcceptorDeps {
   readonly clock: Clock;
@@ -72,8 +67,8 @@ export interface ClientAcceptorDeps {
   /** Limit for the first bytes of a connection, and that for its handshake, milliseconds. */
   readonly firstBytesMillisMax: number;
   readonly handshakeMillisMax: number;
-  /** A client has completed its handshake. */
-  readonly accepted: (socket: TLSSocket, clientId: string, proof: ClientProof) => void;
+  /** A client has completed a handshake with a pre-shared key. */
+  readonly keyed: (socket: TLSSocket) => void;
   /** Serves a connection that uses HTTP. @default it is closed */
   readonly http?: HttpHandler | undefined;
   /** Whether authentication is on, or may be. @default it is off */
@@ -102,7 +97,8 @@ export class ClientAcceptor {
   readonly #open = new Set<Socket>();
   readonly #floods: Floods;
   #isClosed = false;
-  readonly #identities = new WeakMap<TLSSocket, { clientId: string; hasSecret: boolean }>();
+  /** Handshakes in which the client has offered the secret, not the open key. */
+  readonly #withSecret = new WeakSet<TLSSocket>();
   #isScheduled = false;
   /** A client was added to the queue since the last turn. */
   #hasArrival = false;
@@ -120,10 +116,8 @@ export class ClientAcceptor {
     };
     this.#tls = createServer(options, (socket) => {
       this.#handshakes.get(remoteAddressOf(socket))?.();
-      const { clientId = '', hasSecret = false } = this.#identities.get(socket) ?? {};
-      const host = plainHost(socket.remoteAddress ?? '');
-      const needsLogin = deps.secret !== null && !hasSecret;
-      deps.accepted(socket, clientId, { host, hasSecret, certifiedName: undefined, needsLogin });
+      deps.keyed(socket);
+      this.#acceptKeyed(socket);
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
     const { certificates, handshakeMillisMax } = deps;
@@ -135,8 +129,7 @@ export class ClientAcceptor {
     this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#https?.on('secureConnection', (socket) => {
       this.#handshakes.get(remoteAddressOf(socket))?.();
-      if (socket.alpnProtocol === certifiedProtocol) this.#acceptCertified(socket);
-      else if (socket.alpnProtocol) this.#acceptHttp(socket);
+      if (socket.alpnProtocol) this.#acceptHttp(socket);
       else this.#recogniseInTls(socket);
     });
   }
@@ -261,16 +254,16 @@ export class ClientAcceptor {
     return { certificates, hasSecret: secret !== null, hasUsers: this.#deps.hasUsers?.() === true };
   }
 
-  /** A client of the native protocol that uses certificates instead of the secret. */
-  #acceptCertified(socket: TLSSocket): void {
-    const protection = this.#protection;
-    const client = clientPathOf(socket, protection);
-    const { host, certifiedName } = client;
-    const needsLogin = protection.hasSecret && !client.isCertified;
-    const lack = needsLogin && !protection.hasUsers ? needsProof : undefined;
-    const rejection = client.rejection === untrusted ? untrusted : lack;
-    const proof = { host, hasSecret: false, certifiedName, needsLogin, rejection };
-    this.#deps.accepted(socket, remoteAddressOf(socket), proof);
+  /** A client that has used a pre-shared key. */
+  #acceptKeyed(socket: TLSSocket): void {
+    const { http, secret } = this.#deps;
+    if (http === undefined) return void socket.destroy();
+    const host = plainHost(socket.remoteAddress ?? '');
+    const isRoot = this.#withSecret.has(socket);
+    const needsLogin = secret !== null && !isRoot;
+    const path = { host, isOnThisHost: isOnThisHost(socket, host), usesTls: true };
+    const uncertified = { isCertified: false, certifiedName: undefined, rejection: undefined };
+    http(socket, { ...path, ...uncertified, isRoot, needsLogin, seesStatus: !needsLogin });
   }
 
   #acceptHttp(socket: Socket): void {
@@ -346,8 +339,10 @@ export class ClientAcceptor {
   }
 
   #keyOf(socket: TLSSocket, identity: string): Uint8Array | null {
-    const { clientId, hasSecret, key } = readIdentity(identity, this.#deps.secret);
-    this.#identities.set(socket, { clientId, hasSecret });
+    const { hasSecret, key } = readIdentity(identity, this.#deps.secret);
+    // A client may offer several identities. The handshake uses the last one that is asked for.
+    if (hasSecret && key !== null) this.#withSecret.add(socket);
+    else this.#withSecret.delete(socket);
     if (key !== null && (hasSecret || this.#servesOpenKey(socket))) return key;
     const reason = hasSecret ? 'it has another secret' : 'it speaks without a secret';
     this.#deps.unknownPeer(remoteAddressOf(socket), reason);

@@ -12,45 +12,34 @@ import {
   createSecureContext,
   type SecureContext,
   type SecureContextOptions,
-  type TLSSocket,
 } from 'node:tls';
-import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
+import { afterEvents, type Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { type Address, formatAddress, parseAddress } from '../../wire/bytes/addresses.js';
 import { socketLookup } from '../addresses/names.js';
 import { asDialError, handshakeError } from '../api/dial-fault.js';
 import type { ClientDialer, ClientStream } from '../api/transport.js';
-import { tickMillis } from '../api/transport-options.js';
 import type { NetworkSecret } from '../gate/network-secret.js';
-import { TurnFlusher } from '../streams/stream-writer.js';
-import { certifiedProtocol, clientProtocol, clientTls, offerOf } from './client-encryption.js';
-import { SocketClientStream } from './client-stream.js';
+import { BatchStream } from './batch-stream.js';
+import { clientProtocol, clientTls, offerOf } from './client-encryption.js';
 
 /** Options of `createClientDialer`. */
 export interface ClientDialerOptions {
-  /** Bytes that may wait on each stream before `send` refuses. @default 16 MiB */
-  readonly queueBytesMax?: number;
-  /** The stream to a server closes after this silence, milliseconds. A server that was only paused
-   * for a moment keeps its clients. @default 5000 */
-  readonly silenceMillisMax?: number;
   /** The secret of a closed cluster. @default null: the cluster is open */
   readonly secret?: NetworkSecret | null;
   /** Certificates as PEM, to use instead of the secret. @default null: none */
   readonly tls?: Pick<SecureContextOptions, 'ca' | 'cert' | 'key'> | null;
 }
 
-const defaults = Object.freeze({
-  queueBytesMax: 16 * 1024 * 1024,
-  silenceMillisMax: 5000,
-  secret: null,
-  tls: null,
-});
+const defaults = { secret: null, tls: null };
 
 /** Limit until the connection is accepted, milliseconds. */
 const acceptMillisMax = 3000;
 
 /** Limit for the handshake after that, milliseconds. */
 const handshakeMillisMax = 15_000;
+
+const keepAliveMillis = 15_000;
 
 /** When the client is closed, queued frames have this long to be sent, milliseconds. */
 const stopMillisMax = 1000;
@@ -81,19 +70,14 @@ class TlsClientDialer implements ClientDialer {
   /** Null: it uses a pre-shared key. */
   readonly #certificates: SecureContext | null;
   readonly #clock: Clock;
-  readonly #flusher: TurnFlusher;
-  readonly #streams = new Set<SocketClientStream>();
-  #ticker: Timer | null = null;
-  #tickedAtMillis = 0;
+  readonly #streams = new Set<BatchStream>();
   #isStopped = false;
-  #emptied: () => void = () => undefined;
 
   constructor(options: Required<ClientDialerOptions>, clock: Clock) {
     this.#options = options;
     this.#certificates =
       options.tls && createSecureContext({ ...options.tls, minVersion: 'TLSv1.3' });
     this.#clock = clock;
-    this.#flusher = new TurnFlusher(clock);
   }
 
   async dial(
@@ -104,9 +88,9 @@ class TlsClientDialer implements ClientDialer {
     const parsed = parseAddress(address);
     if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.fault);
     try {
-      const socket = await this.#open(parsed.address, signal, accepted);
-      if (!this.#isStopped) return this.#wrap(socket, address);
-      socket.destroy();
+      const stream = await this.#open(parsed.address, signal, accepted);
+      if (!this.#isStopped) return stream;
+      stream.cut('the client is closed');
       throw new QuorateError('STOPPING', 'the client is closed');
     } catch (error) {
       throw asDialError(address, error);
@@ -121,19 +105,19 @@ class TlsClientDialer implements ClientDialer {
     const late = this.#clock.after(stopMillisMax, () => {
       for (const stream of this.#streams) stream.cut('the server did not close it');
     });
-    await new Promise<void>((resolve) => {
-      this.#emptied = resolve;
-    });
+    await Promise.all([...this.#streams].map(({ closed }) => closed));
     late.cancel();
   }
 
-  #open({ host, port }: Address, signal: AbortSignal, accepted: () => void): Promise<TLSSocket> {
+  #open({ host, port }: Address, signal: AbortSignal, accepted: () => void): Promise<BatchStream> {
     return new Promise((resolve, reject) => {
       const key = this.#options.secret === null ? 'nothing' : 'secret';
       const proof = this.#certificates === null ? key : 'certificates';
       const socket = connect({ host, port, ...this.#encryption(host), ...socketOptions });
       // `tls.connect` ignores the option `noDelay`. A request would wait up to 40 ms for an ACK.
       socket.setNoDelay();
+      // An idle stream is silent, and firewalls forget such connections.
+      socket.setKeepAlive(true, keepAliveMillis);
       // The process may end while the connection is open (client/connect.ts).
       socket.unref();
       const giveUp = (): void => fail(new Error('no answer in time'));
@@ -147,7 +131,8 @@ class TlsClientDialer implements ClientDialer {
         settle();
         socket.on('error', () => undefined);
         socket.destroy();
-        reject(isAccepted ? handshakeError(formatAddress({ host, port }), error, proof) : error);
+        const isOfHandshake = isAccepted && !(error instanceof QuorateError);
+        reject(isOfHandshake ? handshakeError(formatAddress({ host, port }), error, proof) : error);
       };
       let late = afterEvents(this.#clock, acceptMillisMax, giveUp);
       signal.addEventListener('abort', giveUp);
@@ -158,10 +143,16 @@ class TlsClientDialer implements ClientDialer {
         late = afterEvents(this.#clock, handshakeMillisMax, giveUp);
         accepted();
       });
-      // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
-      socket.once(proof === 'certificates' ? 'readable' : 'secureConnect', () => {
-        settle();
-        resolve(socket);
+      socket.once('secureConnect', () => {
+        const [address, clientId] = [formatAddress({ host, port }), this.#clientId];
+        const stream = new BatchStream({ socket, address, clientId, clock: this.#clock });
+        this.#streams.add(stream);
+        void stream.closed.then(() => this.#streams.delete(stream));
+        // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
+        stream.opened.then(() => {
+          settle();
+          resolve(stream);
+        }, fail);
       });
       if (signal.aborted) giveUp();
     });
@@ -170,45 +161,10 @@ class TlsClientDialer implements ClientDialer {
   #encryption(host: string): ConnectionOptions {
     if (this.#certificates !== null) {
       const name = isIP(host) === 0 && { servername: host };
-      return { secureContext: this.#certificates, ALPNProtocols: [certifiedProtocol], ...name };
+      return { secureContext: this.#certificates, ALPNProtocols: ['h2'], ...name };
     }
     secureContext ??= createSecureContext({ ...clientTls, ca: [] });
-    const pskCallback = () => offerOf(this.#clientId, this.#options.secret);
+    const pskCallback = () => offerOf(this.#options.secret);
     return { secureContext, ALPNProtocols: [clientProtocol], pskCallback };
-  }
-
-  #wrap(socket: TLSSocket, address: string): ClientStream {
-    const stream = new SocketClientStream({
-      socket,
-      clientId: this.#clientId,
-      remoteAddress: address,
-      flusher: this.#flusher,
-      queueBytesMax: this.#options.queueBytesMax,
-      silenceMillisMax: this.#options.silenceMillisMax,
-      ended: (ended) => {
-        this.#streams.delete(ended);
-        if (this.#streams.size > 0) return;
-        this.#ticker?.cancel();
-        this.#ticker = null;
-        this.#emptied();
-      },
-    });
-    this.#streams.add(stream);
-    if (this.#ticker === null) {
-      this.#tickedAtMillis = this.#clock.monotonicMillis();
-      this.#armTick();
-    }
-    return stream;
-  }
-
-  #armTick(): void {
-    this.#ticker = this.#clock.after(tickMillis, () => {
-      const now = this.#clock.monotonicMillis();
-      // A longer gap was a pause of this process, not silence of others.
-      const elapsedMillis = Math.min(now - this.#tickedAtMillis, 2 * tickMillis);
-      this.#tickedAtMillis = now;
-      this.#armTick();
-      for (const stream of [...this.#streams]) stream.tick(elapsedMillis);
-    });
   }
 }

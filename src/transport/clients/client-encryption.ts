@@ -22,11 +22,8 @@ export const clientTls = {
   secureOptions: constants.SSL_OP_NO_TICKET,
 } as const;
 
-/** The protocol inside TLS, for ALPN. */
+/** For ALPN. It tells the server to use a pre-shared key. Inside TLS, the protocol is HTTP/2. */
 export const clientProtocol = 'quorate/1';
-
-/** The same protocol inside TLS with certificates, which etcd's clients use too. */
-export const certifiedProtocol = 'quorate-x509/1';
 
 /** The name of the key of an open cluster. Other keys have the id of their secret. */
 const openName = 'open';
@@ -39,24 +36,21 @@ export interface Offer {
 }
 
 /** The offer of a client. @param secret null: the cluster is open */
-export function offerOf(clientId: string, secret: NetworkSecret | null): Offer {
-  const [name, psk] =
-    secret === null ? [openName, openKey] : [secret.ids[0], derive(secret.spoken)];
-  return { identity: `${name}:${clientId}`, psk };
+export function offerOf(secret: NetworkSecret | null): Offer {
+  if (secret === null) return { identity: openName, psk: openKey };
+  return { identity: secret.ids[0] as string, psk: derive(secret.spoken) };
 }
 
 /** Reads the identity that a client sent. `key`: null if the server does not have it. The open key
  * is returned also in a closed cluster. */
 export function readIdentity(
-  identity: string,
+  name: string,
   secret: NetworkSecret | null,
-): { readonly clientId: string; readonly hasSecret: boolean; readonly key: Uint8Array | null } {
-  const [name = '', clientId = ''] = identity.split(':');
+): { readonly hasSecret: boolean; readonly key: Uint8Array | null } {
   const hasSecret = name !== openName;
-  if (secret === null || !hasSecret)
-    return { clientId, hasSecret, key: hasSecret ? null : openKey };
+  if (secret === null || !hasSecret) return { hasSecret, key: hasSecret ? null : openKey };
   const known = secret.understood[secret.ids.indexOf(name)];
-  return { clientId, hasSecret, key: known === undefined ? null : derive(known) };
+  return { hasSecret, key: known === undefined ? null : derive(known) };
 }
 
 /** The key of the secret itself is used by libp2p connections. */

@@ -1,5 +1,5 @@
 /**
- * Decides who may use the protocols on HTTP, with or without TLS. They do not prove that their
+ * Decides who may use the protocols on HTTP without a pre-shared key, which would prove that the
  * client has the secret of the cluster.
  *
  * Invariants: with trusted authorities, only clients with a certificate of one of them are served,
@@ -11,7 +11,6 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, TLSSocket } from 'node:tls';
 import { isOnThisHost, plainHost } from '../addresses/socket-path.js';
-import { certifiedProtocol } from './client-encryption.js';
 
 /** Longest common name that can be a user. RFC 5280 allows 64 characters. */
 const nameCharsMax = 256;
@@ -23,7 +22,7 @@ const needsUsers =
   '(quorate auth enable), or use client certificates (--tls)';
 
 /** Why a client is rejected that shows a certificate in vain. */
-export const untrusted =
+const untrusted =
   'the client certificate has expired, or is from another authority: use a new one, or log in ' +
   'without it';
 
@@ -51,6 +50,8 @@ export interface HttpClient {
   readonly certifiedName: string | undefined;
   readonly needsLogin: boolean;
   readonly rejection: string | undefined;
+  readonly isRoot?: boolean;
+  readonly seesStatus?: boolean;
 }
 
 /** Serves a connection that speaks HTTP. */
@@ -102,7 +103,7 @@ export function createTlsServer(certificates: Certificates, handshakeTimeout: nu
     requestCert: certificates.ca !== undefined,
     rejectUnauthorized: certificates.isClientCertOptional !== true,
     // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
-    ALPNProtocols: ['h2', 'http/1.1', certifiedProtocol],
+    ALPNProtocols: ['h2', 'http/1.1'],
   });
   let used = certificates;
   // Before Node's own listener, which begins the handshake.

@@ -46,7 +46,6 @@ import {
   tickMillis,
 } from '../api/transport-options.js';
 import { ClientAcceptor } from '../clients/client-acceptor.js';
-import { ClientStreams } from '../clients/client-streams.js';
 import type { HttpHandler } from '../clients/http-access.js';
 import type { ZooKeeperService } from '../clients/zookeeper-access.js';
 import { GossipCount } from '../discovery/gossip-count.js';
@@ -106,7 +105,6 @@ class LibP2pTransport implements MeasuredTransport {
   /** Peer connections by their second libp2p connection. */
   readonly #seconds = new Map<Connection, PeerConnection>();
   readonly #acceptor: ClientAcceptor;
-  readonly #clients: ClientStreams;
   readonly #run: OwnRun;
   #handlers: TransportHandlers | null = null;
   #node: Libp2p | null = null;
@@ -157,22 +155,13 @@ class LibP2pTransport implements MeasuredTransport {
       // libp2p remembers every peer that ever connected.
       forgotten: (peer) => this.#node?.peerStore.delete(peerIdFromString(peer)).catch(() => null),
     });
-    this.#clients = new ClientStreams({
-      options,
-      flusher: this.#flusher,
-      log: deps.log,
-      accepts: () => this.#handlers?.client.bind(this.#handlers) ?? null,
-    });
     this.#acceptor = new ClientAcceptor({
       clock: deps.clock,
       secret: options.secret,
       socketsMax: options.socketsMax,
       firstBytesMillisMax: options.firstBytesMillisMax,
       handshakeMillisMax: options.handshakeMillisMax,
-      accepted: (socket, clientId, proof) => {
-        this.#reachedBy(socket);
-        this.#clients.accept(socket, clientId, proof);
-      },
+      keyed: (socket) => this.#reachedBy(socket),
       unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
       http: deps.http,
       hasUsers: deps.hasUsers,
@@ -285,12 +274,7 @@ class LibP2pTransport implements MeasuredTransport {
 
   usages(): readonly Usage[] {
     const queues = this.#queues.of([...this.#connections.values()]);
-    return [
-      ...queues,
-      ...this.#clients.usages(),
-      ...this.#acceptor.usages(),
-      ...this.#gate.usages(),
-    ];
+    return [...queues, ...this.#acceptor.usages(), ...this.#gate.usages()];
   }
 
   repeatHandshake(): void {
@@ -307,10 +291,8 @@ class LibP2pTransport implements MeasuredTransport {
     if (node === null) return;
     await this.#drain();
     this.#acceptor.close();
-    this.#clients.close();
     // The listener closes only after all connections that it accepted.
     const late = this.#clock.after(this.#options.stopMillisMax, () => {
-      this.#clients.cut();
       this.#acceptor.cut();
     });
     await Promise.all(
@@ -331,9 +313,7 @@ class LibP2pTransport implements MeasuredTransport {
     const deadline = this.#clock.monotonicMillis() + this.#options.stopMillisMax;
     return new Promise((resolve) => {
       const look = (): void => {
-        const idle =
-          this.#clients.isIdle &&
-          [...this.#connections.values()].every((connection) => connection.isIdle);
+        const idle = [...this.#connections.values()].every((connection) => connection.isIdle);
         if (idle || this.#clock.monotonicMillis() >= deadline) resolve();
         else this.#clock.after(5, look);
       };
@@ -558,7 +538,6 @@ class LibP2pTransport implements MeasuredTransport {
       const elapsedMillis = Math.min(now - this.#tickedAtMillis, 2 * tickMillis);
       this.#tickedAtMillis = now;
       this.#links.tick(elapsedMillis);
-      this.#clients.tick(elapsedMillis);
       this.#gate.tick(elapsedMillis);
       this.#gossip?.tick(elapsedMillis);
       this.#armTick();

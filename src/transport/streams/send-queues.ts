@@ -1,5 +1,5 @@
 /**
- * The send queues of a server: one for each link and channel, and one for each client. This file
+ * The send queues of a server: one for each link and channel. This file
  * sets the limit of each channel, and what happens when it is full (transport.ts, `Channel`). For
  * each kind of queue it reports the fullest, and how often any was full, including closed ones.
  */

@@ -22,7 +22,7 @@ const turnBytesMax = 1024 * 1024;
 /** Larger frames are not copied into a common buffer: the copy would cost more than a buffer. */
 const copyBytesMax = 4 * 1024;
 
-/** Where a writer writes: a stream of libp2p, or a socket (client-stream.ts). */
+/** Where a writer writes: a stream of libp2p. */
 export interface Sink {
   readonly writableNeedsDrain: boolean;
   readonly writeBufferLength: number;

@@ -5,7 +5,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type { ClientReply, ClusterStatus } from '../client/client-messages.js';
+import type { ClusterStatus } from '../client/client-messages.js';
 import type { ControlMessage } from '../peer/peer-messages.js';
 import type { Addressed } from './address-list.js';
 import { hostOf, isLoopbackHost } from './addresses.js';
@@ -40,20 +40,6 @@ export function controlBeyondHost(message: ControlMessage): ControlMessage {
 export function statusBeyondHost(status: ClusterStatus): ClusterStatus {
   const members = status.members.map(beyondHost);
   return { ...status, members, otherClusters: status.otherClusters.map(beyondHost) };
-}
-
-/** A reply for a client on another machine. */
-export function replyBeyondHost(reply: ClientReply): ClientReply {
-  switch (reply.type) {
-    case 'status':
-      return { ...reply, status: statusBeyondHost(reply.status) };
-    case 'goAway':
-      return { ...beyondHost(reply), error: errorBeyondHost(reply.error) };
-    case 'refused':
-      return { ...reply, error: errorBeyondHost(reply.error) };
-    default:
-      return reply;
-  }
 }
 
 function beyondHost<T extends Addressed>(value: T): T {

@@ -1,28 +1,15 @@
 /**
- * The messages of the native client protocol, between a client and a server on one stream. Many
- * requests may be open, and replies come by id, in any order. client-codec.ts encodes them.
- *
- * All are encoded by hand, but the answers to `status` and to operators contain JSON.
+ * What clients ask a replica, and what it answers, as plain data. The library shows many of these
+ * types to its programs. src/proto/quorate has them as messages.
  */
 
 import type { CertificateExpiry } from '../../base/certificate-expiry.js';
-import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { AuthReport } from '../../machine/commands/auth-commands.js';
-import type { Reply, SameStream, StreamState } from '../../machine/commands/commands.js';
-import type { GroupName, GroupState } from '../../machine/commands/group-commands.js';
-import type {
-  KeyRange,
-  KeyValue,
-  RangeOp,
-  RangeResult,
-  TxnOp,
-  TxnResult,
-} from '../../machine/commands/key-commands.js';
+import type { SameStream, StreamState } from '../../machine/commands/commands.js';
+import type { KeyRange, KeyValue } from '../../machine/commands/key-commands.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { HistoryRow, PlanReport, WhyReport } from '../../membership/planner/report.js';
 import type { ReplacedCluster } from '../../raft/types.js';
-import type { TransferPlace } from '../peer/transfer-position.js';
 
 export type {
   HistoryRow,
@@ -105,9 +92,6 @@ export interface WatchRequest extends KeyRange {
   readonly only: 'put' | 'delete' | null;
   /** Also send what was there before. */
   readonly previous: boolean;
-  /** Bytes of rows (`watchedBytes`, wire/client/client-codec) that the server may send before more
-   * is granted; a message is not cut for it. */
-  readonly credit: number;
 }
 
 /** A change of a key, or what was there before the change in the row above. */
@@ -115,6 +99,11 @@ export interface WatchRow {
   readonly kind: 'put' | 'delete' | 'previous';
   /** A deletion has only the key and `modRevision`. */
   readonly pair: KeyValue;
+}
+
+/** Roughly what a row takes in a message, bytes. */
+export function watchedBytes({ pair }: WatchRow): number {
+  return 41 + pair.key.length + pair.value.length;
 }
 
 /** The origin of a reader's position in a stream: a cluster that this one replaced. */
@@ -322,212 +311,3 @@ export type OperatorReply =
 export type Login =
   | { readonly user: string; readonly password: string }
   | { readonly token: string };
-
-/** The requests of a client. `id` is its own number, unique among the stream's open requests. */
-export type ClientRequest =
-  /** `command`: the bytes of a machine command (wire/log/command-codec). */
-  | { readonly type: 'command'; readonly id: number; readonly command: Uint8Array }
-  | {
-      readonly type: 'read';
-      readonly id: number;
-      readonly stream: string;
-      readonly range: ReadRange;
-      readonly consistency: Consistency;
-    }
-  /** The state of a stream; NOT_FOUND if it does not exist. */
-  | {
-      readonly type: 'tail';
-      readonly id: number;
-      readonly stream: string;
-      readonly consistency: Consistency;
-    }
-  /** Streams that begin with `prefix`, by name, after `after` (empty: from the first). */
-  | {
-      readonly type: 'streams';
-      readonly id: number;
-      readonly prefix: string;
-      readonly after: string;
-      readonly limit: number;
-      readonly consistency: Consistency;
-    }
-  /** Records from `fromSeq` on, for as long as the stream is open, in `records` replies. The client
-   * grants more with `credit` requests of the same id. */
-  | {
-      readonly type: 'follow';
-      readonly id: number;
-      readonly stream: string;
-      readonly fromSeq: number;
-      /** TRIMMED if the stream continued with other records after this origin.
-       * @default the reader came to `fromSeq` in this cluster */
-      readonly origin?: FollowOrigin;
-      /** See `SameStream`. @default the first stream of this name that the follow sees */
-      readonly existedAt?: number;
-      /** Only records with this key. A reply without records reports the position, as `nextSeq`.
-       * @default all */
-      readonly key?: string;
-      readonly credit: number;
-    }
-  /** The same for all streams with a prefix, in the order of the log, in `prefixRecords`
-   * replies. */
-  | {
-      readonly type: 'followPrefix';
-      readonly id: number;
-      readonly prefix: string;
-      readonly position: PrefixPosition;
-      readonly credit: number;
-    }
-  /** Waits until a group has a record for a consumer. There is one reply: `deliverable`. */
-  | ({ readonly type: 'awaitGroup'; readonly id: number } & GroupName)
-  /** Only as the first request, and without a reply. If it is wrong, all requests are refused. */
-  | { readonly type: 'login'; readonly id: 0; readonly login: Login }
-  /** All users and roles. */
-  | { readonly type: 'auth'; readonly id: number; readonly consistency: Consistency }
-  /** The consumer groups of a stream. */
-  | {
-      readonly type: 'groups';
-      readonly id: number;
-      readonly stream: string;
-      readonly consistency: Consistency;
-    }
-  /** Changes of keys from a revision on, in `watched` replies, for as long as the stream is
-   * open. */
-  | ({ readonly type: 'watch'; readonly id: number } & WatchRequest)
-  /** Asks how far the earlier watches of this stream have come. */
-  | { readonly type: 'progress'; readonly id: number }
-  /** `amount`: this many more records of a follow, or bytes of a watch. */
-  | { readonly type: 'credit'; readonly id: number; readonly amount: number }
-  | { readonly type: 'cancel'; readonly id: number }
-  /** A range of keys, or a transaction that only reads. */
-  | {
-      readonly type: 'readKeys';
-      readonly id: number;
-      readonly op: RangeOp | TxnOp;
-      readonly consistency: Consistency;
-    }
-  /** The state of a lease; LEASE_NOT_FOUND if it does not exist. */
-  | {
-      readonly type: 'lease';
-      readonly id: number;
-      readonly lease: LeaseId;
-      readonly withKeys: boolean;
-      readonly consistency: Consistency;
-    }
-  /** Numbers of leases after `after`, rising. */
-  | {
-      readonly type: 'leases';
-      readonly id: number;
-      readonly after: LeaseId;
-      readonly limit: number;
-      readonly consistency: Consistency;
-    }
-  /** The next frame of a backup that the asked server makes. */
-  | {
-      readonly type: 'backup';
-      readonly id: number;
-      /** The client's own number for the backup, so that it can repeat a request. */
-      readonly backup: number;
-      /** What the client has; null: nothing, and it asks for the offer. */
-      readonly after: TransferPlace | null;
-      readonly consistency: Consistency;
-    }
-  | { readonly type: 'status'; readonly id: number }
-  /** A link to the console of the asked server, in a reply `done`. `{address}` stands for the
-   * address at which the client reaches that server. */
-  | { readonly type: 'consoleLink'; readonly id: number }
-  /** The client has seen the effect of log entry `index`, at any server. Reads of this stream must
-   * not show an older state. */
-  | { readonly type: 'seen'; readonly id: 0; readonly index: number }
-  | (OperatorRequest & { readonly id: number });
-
-/** Requests that are answered from the state a server has applied, as fresh as they demand. */
-export type ReadRequest = Extract<ClientRequest, { readonly consistency: Consistency }>;
-
-/** The answers of a server. */
-export type ClientReply =
-  /** The first message on every stream; it answers no request. */
-  | ({ readonly type: 'welcome'; readonly id: 0 } & Welcome)
-  | { readonly type: 'refused'; readonly id: number; readonly error: ErrorInfo }
-  | { readonly type: 'commandReply'; readonly id: number; readonly reply: Reply }
-  | {
-      readonly type: 'records';
-      readonly id: number;
-      readonly records: readonly StreamRecord[];
-      /** The stream's id; 0: it does not exist. */
-      readonly streamId: number;
-      /** The stream's next sequence when it was read. */
-      readonly nextSeq: number;
-      /** The first record kept at that time. */
-      readonly firstSeq: number;
-      /** False in answers to `follow`, and if a size limit cut a `read` short of its own limit. */
-      readonly complete: boolean;
-    }
-  | {
-      readonly type: 'prefixRecords';
-      readonly id: number;
-      readonly records: readonly NamedRecord[];
-      /** For the next `PrefixPosition`. */
-      readonly beganAt: number;
-    }
-  | { readonly type: 'deliverable'; readonly id: number }
-  | { readonly type: 'auth'; readonly id: number; readonly report: AuthReport }
-  | { readonly type: 'groups'; readonly id: number; readonly groups: readonly GroupState[] }
-  | {
-      readonly type: 'keysRead';
-      readonly id: number;
-      /** The revision of the store when it was read. */
-      readonly revision: number;
-      readonly result: RangeResult | TxnResult;
-    }
-  /** All rows of one revision for a watch. With `more`, the next message continues them. */
-  | {
-      readonly type: 'watched';
-      readonly id: number;
-      readonly revision: number;
-      readonly rows: readonly WatchRow[];
-      readonly more: boolean;
-    }
-  /** The same for several watches at once: `id` and `others`. */
-  | {
-      readonly type: 'watchedAlike';
-      readonly id: number;
-      readonly others: readonly number[];
-      readonly revision: number;
-      readonly rows: readonly WatchRow[];
-      readonly more: boolean;
-    }
-  /** Every earlier watch, except those in `behind`, has received everything up to `revision`, that
-   * one included. */
-  | {
-      readonly type: 'progress';
-      readonly id: number;
-      readonly revision: number;
-      readonly behind: readonly number[];
-    }
-  | { readonly type: 'tail'; readonly id: number; readonly state: StreamState }
-  | {
-      readonly type: 'streams';
-      readonly id: number;
-      readonly streams: readonly NamedStream[];
-      readonly more: boolean;
-    }
-  | { readonly type: 'lease'; readonly id: number; readonly state: LeaseStatus }
-  | {
-      readonly type: 'leases';
-      readonly id: number;
-      readonly leases: readonly LeaseId[];
-      /** Whether there are more after the last. */
-      readonly more: boolean;
-    }
-  /** A message of wire/peer/transfer-codec: the offer, entries, or a piece of the snapshot. */
-  | { readonly type: 'backup'; readonly id: number; readonly frame: Uint8Array }
-  | { readonly type: 'status'; readonly id: number; readonly status: ClusterStatus }
-  | (OperatorReply & { readonly id: number })
-  /** Until the next message of this type, no answer shows a log entry after `index`. */
-  | { readonly type: 'shown'; readonly id: 0; readonly index: number }
-  /** The client must change servers. `error` is the reason, `addresses` are those of others. */
-  | {
-      readonly type: 'goAway';
-      readonly id: 0;
-      readonly error: ErrorInfo;
-      readonly addresses: readonly string[];
-    };

@@ -17,10 +17,10 @@ import { decodeJson, encodeJson, type JsonFields } from '../bytes/json-fields.js
 import { error as anyError, messageBytesMax } from '../bytes/refusal-format.js';
 import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../bytes/text-limits.js';
 import { WireError } from '../bytes/wire-error.js';
-import { plainPlan, plainWhy, planFrom, whyFrom } from '../client/report-codec.js';
 import { logBaseFrom } from '../log/configuration-codec.js';
 import { bootstrapMessageFrom, serverFrom, trimmedSighting } from './bootstrap-codec.js';
 import type { ControlMessage, ForwardMessage, PeerAddresses } from './peer-messages.js';
+import { plainPlan, plainWhy, planFrom, whyFrom } from './report-codec.js';
 
 /** Largest control message, bytes. */
 export const controlBytesMax = 256 * 1024;

@@ -4,7 +4,6 @@
  * listens.
  */
 
-import type { NativeFront } from '../../../src/front/native/native-front.js';
 import type { MemoryBackup } from '../../client/memory-backup.js';
 import { MemoryCluster } from '../../client/memory-cluster.js';
 import type { World } from '../world.js';
@@ -50,7 +49,6 @@ export class ForeignCluster {
     this.clients += 1;
     const names = { clientId: 'client', address };
     const stream = new SimClientStream(end, names, { bytesMax: queueBytesMax, network });
-    const { front } = this.cluster.servers.get(this.#name) as { readonly front: NativeFront };
-    front.accept(stream);
+    this.cluster.servers.get(this.#name)?.front.accept(stream, stream.client);
   }
 }

@@ -4,7 +4,8 @@
  * those in transit are lost when the connection breaks.
  */
 
-import type { ClientProof, ClientStream } from '../../../src/transport/api/transport.js';
+import type { ClientPath } from '../../../src/grpc/methods.js';
+import type { ClientStream } from '../../../src/transport/api/transport.js';
 import { guest } from '../models/auth-model.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';
@@ -20,7 +21,6 @@ export interface StreamOptions {
 export class SimClientStream implements ClientStream, EndEvents {
   readonly clientId: string;
   readonly remoteAddress: string;
-  readonly isOnThisHost = false;
   readonly #end: ConnectionEnd;
   readonly #options: StreamOptions;
   #heardMillis: number;
@@ -50,13 +50,12 @@ export class SimClientStream implements ClientStream, EndEvents {
   }
 
   /** A certificate names the guest. All other clients have the secret. */
-  get proof(): ClientProof {
-    const hasSecret = !this.#end.other.process.name.startsWith(guest);
-    const certifiedName = hasSecret ? undefined : guest;
-    return { host: this.clientId, hasSecret, certifiedName, needsLogin: false };
+  get client(): ClientPath {
+    const isRoot = !this.#end.other.process.name.startsWith(guest);
+    const who = { isRoot, certifiedName: isRoot ? undefined : guest, seesStatus: true };
+    return { host: this.clientId, isOnThisHost: false, usesTls: true, ...who };
   }
 
-  /** There are no keepalives here, so a busy server is considered dead. */
   get silentMillis(): number {
     return this.#end.process.monotonicMillis() - this.#heardMillis;
   }

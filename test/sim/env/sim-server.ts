@@ -9,7 +9,7 @@ import { crc32 } from 'node:zlib';
 import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import type { Log } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
-import { NativeFront } from '../../../src/front/native/native-front.js';
+import type { Front } from '../../../src/front/base/front.js';
 import type { MachineVersions } from '../../../src/machine/versions.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { DataFolder, OpenedLog } from '../../../src/replica/data-folder.js';
@@ -30,9 +30,10 @@ import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/ope
 import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
-import type { Channel, ClientStream } from '../../../src/transport/api/transport.js';
+import type { Channel } from '../../../src/transport/api/transport.js';
 import { decodeControl } from '../../../src/wire/peer/peer-codec.js';
 import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
+import { ApiFront } from '../../front/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import { OldReplica } from '../faults/upgrades.js';
@@ -104,7 +105,7 @@ export class SimServer {
   store: OpenedWal['store'] | null = null;
   readonly #plan: ServerPlan;
   readonly #deps: ServerDeps;
-  #fronts: readonly Pick<NativeFront, 'leave'>[] = [];
+  #fronts: readonly Pick<Front, 'leave'>[] = [];
   #identity: Identity | null = null;
   /** Whether the identity is on disk. */
   #isKept = false;
@@ -236,7 +237,6 @@ export class SimServer {
           rng: new Rng(gossipRng.uint32()),
           loopDelayMillis: () => 0,
         },
-        client: (stream) => front.accept(stream),
         foundNone: () => {
           if (!this.#plan.looksFirst || !this.#deps.events.wouldCreate()) return;
           replica.stopJoining();
@@ -251,13 +251,10 @@ export class SimServer {
         fatal: (reason) => this.#fail(reason),
       },
     );
-    const isRoot = ({ proof }: ClientStream): boolean => proof?.hasSecret === true;
-    const front: NativeFront = new NativeFront(
-      {},
-      { clock, log, isRoot, gate: () => others.gate() },
-    );
+    const others = new SimFronts(swarm.faults, replica, this.#deps);
+    const front = new ApiFront({ log }, clock, others.gate);
     front.serve(replica);
-    const others: SimFronts = new SimFronts(swarm.faults, replica, this.#deps);
+    transport.onClient = (stream) => front.accept(stream, stream.client);
     this.#fronts = [front, others];
     this.replica = replica;
     const go = (member: Parameters<Replica['start']>[0]): void => {

@@ -84,6 +84,8 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
   readonly #probes = new Map<PeerEnd, Probe>();
   /** All open ends, including those still in the handshake. */
   readonly #ends = new Set<PeerEnd>();
+  /** Serves the stream of a client. */
+  onClient: (stream: SimClientStream) => void = () => undefined;
   readonly #clients = new Set<SimClientStream>();
   readonly #publicationsSeen = new Set<number>();
   readonly #gossip = new GossipCount();
@@ -278,7 +280,7 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
       const options = { bytesMax: this.habits.queueBytesMax, network: this.network };
       const stream = new SimClientStream(made, { clientId: from, address: from }, options);
       this.#clients.add(stream);
-      this.handlers?.client(stream);
+      if (this.handlers !== null) this.onClient(stream);
     }
   }
 

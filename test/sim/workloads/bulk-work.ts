@@ -6,12 +6,15 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import { Caller } from '../../../src/client/calls/caller.js';
-import { anyRange, rangeOp } from '../../../src/client/calls/key-ops.js';
 import type { ClientCore } from '../../../src/client/core.js';
+import { keyValueOf } from '../../../src/client/support/messages.js';
 import type { RangeRead } from '../../../src/client/types/key-shapes.js';
-import { restOf } from '../../../src/machine/commands/built-commands.js';
+import type { GetRequest } from '../../../src/generated/quorate/v1/quorate.js';
+import type { Writable } from '../../../src/grpc/protobuf.js';
+import { restOf, wholeRange } from '../../../src/machine/commands/built-commands.js';
 import type { KeyOp, RangeOp, TxnOp } from '../../../src/machine/commands/key-commands.js';
 import { inlineBytesMax } from '../../../src/machine/keys/key-version.js';
+import { methods } from '../../../src/wire/client/api.js';
 import { transactionOf } from '../../client/transaction-words.js';
 import { text } from '../../machine/fixtures.js';
 import type { KeyWorkParts } from './key-work.js';
@@ -25,11 +28,12 @@ const usualLimits = { timeoutMillis: undefined, signal: undefined };
 
 /** Reads single pages of a list. The library's own lists have pages of megabytes. */
 class PageReader extends Caller {
-  async read(op: RangeOp, consistency: KindOfRead['consistency']): Promise<RangeRead> {
-    const question = { type: 'readKeys', op, consistency } as const;
-    const { result, revision } = await this.ask(question, 'keysRead', usualLimits);
-    if (result.kind !== 'range') throw new Error(`a page was answered with ${result.kind}`);
-    return { keys: result.keys, more: result.more, count: result.count, revision };
+  async read(
+    request: Writable<GetRequest>,
+    consistency: KindOfRead['consistency'],
+  ): Promise<RangeRead> {
+    const page = await this.ask(methods.get, request, { ...usualLimits, consistency });
+    return { ...page, keys: page.keys.map(keyValueOf), revision: page.currentRevision };
   }
 }
 
@@ -39,7 +43,7 @@ export class BulkWork {
   readonly #parts: KeyWorkParts;
   readonly #pages: PageReader;
   /** The next page of its list; null: it reads none, or waits for a page. */
-  #nextPage: RangeOp | null = null;
+  #nextPage: { readonly op: RangeOp; readonly after: Uint8Array } | null = null;
   /** The last revision that it has written. */
   #revision = 1;
 
@@ -94,18 +98,20 @@ export class BulkWork {
     const { calls, validate, marks, kind } = this.#parts;
     const range = { key: text('c'), end: text('d') };
     const descending = this.#rng.below(2) === 0;
-    const first = rangeOp(range, { ...anyRange, limit: pageKeys, descending });
-    const op = this.#nextPage ?? { ...first, page: 'first' };
+    const first = { ...wholeRange(range), limit: pageKeys, descending };
+    const { op, after } = this.#nextPage ?? { op: first, after: undefined };
     this.#nextPage = null;
     const { consistency, since } = kind();
     const isCompacted = op.revision > 0 && op.revision < validate.store.compacted;
     calls.when(
-      this.#pages.read(op, consistency),
+      this.#pages.read({ ...op, ...range, after }, consistency),
       (page) => {
         validate.ranged(op, page, since);
         if (isCompacted && !since.isStale) marks.hit('list went on at a compacted revision');
         const rest = restOf({ ...op, revision: op.revision || page.revision, limit: 0 }, page.keys);
-        if (page.more && rest !== null) this.#nextPage = { ...rest, limit: pageKeys };
+        const last = page.keys.at(-1)?.key;
+        if (page.more && rest && last)
+          this.#nextPage = { op: { ...rest, limit: pageKeys }, after: last };
       },
       (_isSure, { code, hints }) => {
         if (code === 'COMPACTED') validate.compacted(op.revision, hints.expected);

@@ -17,6 +17,7 @@ import { settleOptions } from '../../../src/client/options.js';
 import { named } from '../../../src/machine/commands/auth-commands.js';
 import { prefixed } from '../../../src/machine/commands/built-commands.js';
 import type { Index } from '../../../src/raft/types.js';
+import { changeAuth } from '../../client/auth-changes.js';
 import { type Session, ZkClient } from '../../zookeeper/zk-client.js';
 import { demand } from '../checkers/violation.js';
 import { simDialer } from '../env/sim-dialer.js';
@@ -131,7 +132,7 @@ export class GuestWork {
     const change = has
       ? ({ kind: 'revokePermission', role: guest, range } as const)
       : ({ kind: 'grantPermission', role: guest, permission } as const);
-    this.#when(operator.changeAuth(change, { timeoutMillis: undefined, signal: undefined }));
+    this.#when(changeAuth(operator, change));
   }
 
   #visit(client: Client): void {

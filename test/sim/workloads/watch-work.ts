@@ -9,7 +9,7 @@ import { takes } from '../../../src/client/arguments.js';
 import { watchRequest } from '../../../src/client/calls/key-ops.js';
 import type { Client } from '../../../src/client/client.js';
 import type { Watch, WatchOptions } from '../../../src/client/types/key-shapes.js';
-import { keysOf } from '../../client/transaction-words.js';
+import { keyRangeOf, keysOf } from '../../client/transaction-words.js';
 import type { KeyModel } from '../../machine/key-model.js';
 import { KeyWorld } from '../../machine/key-world.js';
 import { WatchChecker } from '../checkers/watch-checker.js';
@@ -91,9 +91,10 @@ export class WatchWork {
   #begin(what: WatchOptions): void {
     const { client, store } = this.#parts;
     const watch = client.watch(what);
+    const options = takes.watch.options(what);
     const validate = new WatchChecker(
       store(),
-      watchRequest(takes.watch.options(what)),
+      { ...options, ...keyRangeOf(watchRequest(options)) },
       store().revision,
     );
     this.#open.set(watch, validate);

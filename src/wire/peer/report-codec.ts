@@ -17,7 +17,7 @@ import type {
   PolicyRow,
   QuorumReport,
   WhyReport,
-} from './client-messages.js';
+} from '../client/client-messages.js';
 
 /** Largest report, bytes: 256 configurations of a hundred members with names of average length. */
 const reportBytesMax = 4 * 1024 * 1024;

@@ -1,0 +1,54 @@
+/**
+ * Converts messages of the API to the types that programs get, where the two differ.
+ */
+
+import { leaseIdOf64 } from '../../base/lease-id.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { type Decoded, ProtobufError } from '../../grpc/protobuf.js';
+import type { KeyResult, KeyValue, TxnResult } from '../../machine/commands/key-commands.js';
+import type { StreamRecord } from '../../wire/client/client-messages.js';
+
+/** A record. */
+export function recordOf({ seq, index, term, timeMillis, data, key }: v1.Record): StreamRecord {
+  const record = { seq, index, term, timeMillis, data };
+  return key === '' ? record : { ...record, key };
+}
+
+/** A key. @throws ProtobufError if there is none */
+export function keyValueOf(message: v1.KeyValue | null): KeyValue {
+  if (message === null) throw new ProtobufError('a key is missing');
+  const { key, value, createRevision, modRevision, version, lease } = message;
+  return { key, value, createRevision, modRevision, version, lease: leaseIdOf64(lease) };
+}
+
+/** The result of a transaction. @throws ProtobufError */
+export function txnResultOf({ succeeded, results }: Decoded<v1.TxnResponse>): TxnResult {
+  return { kind: 'txn', succeeded, results: results.map(opResultOf) };
+}
+
+function opResultOf({ result }: Decoded<v1.OpResult>): KeyResult {
+  switch (result?.$case) {
+    case 'get': {
+      const { keys, more, count } = result.value;
+      return { kind: 'range', keys: keys.map(keyValueOf), more, count };
+    }
+    case 'put': {
+      const { createRevision, version, prevKv } = result.value;
+      return { kind: 'put', createRevision, version, prevKv: prevKv && keyValueOf(prevKv) };
+    }
+    case 'add':
+      return { kind: 'added', value: result.value.value };
+    case 'delete': {
+      const { count, prevKvs } = result.value;
+      return { kind: 'deleted', count, prevKvs: prevKvs.map(keyValueOf) };
+    }
+    case 'append':
+      return { kind: 'appended', firstSeq: result.value.firstSeq, lastSeq: result.value.lastSeq };
+    case 'acknowledge':
+      return { kind: 'acknowledged' };
+    case 'txn':
+      return txnResultOf(result.value);
+    default:
+      throw new ProtobufError('an operation has no result');
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Serves `quorate.v1` to clients on a `ClientStream`, for tests without HTTP/2.
+ */
+
+import type { Clock } from '../../src/base/clock.js';
+import { silentLog } from '../../src/base/log.js';
+import type { Usage } from '../../src/base/usage.js';
+import type { Front } from '../../src/front/base/front.js';
+import type { Gate } from '../../src/front/base/gate.js';
+import { ServerSession } from '../../src/front/base/server-session.js';
+import type { Api } from '../../src/front/grpc/api.js';
+import { type QuorateOptions, quorateApi } from '../../src/front/quorate/quorate-api.js';
+import { serveStream } from '../../src/front/quorate/stream-call.js';
+import type { ClientPath } from '../../src/grpc/methods.js';
+import type { ReplicaApi } from '../../src/replica/api.js';
+import type { ClientStream } from '../../src/transport/api/transport.js';
+
+/** A client with the secret. */
+export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoot: true };
+
+export class ApiFront implements Front {
+  readonly #options: Partial<QuorateOptions>;
+  readonly #clock: Clock;
+  readonly #gate: () => Gate | null;
+  #apis: readonly Api[] = [];
+  #stop = (): void => undefined;
+
+  constructor(options: Partial<QuorateOptions>, clock: Clock, gate: () => Gate | null) {
+    this.#options = options;
+    this.#clock = clock;
+    this.#gate = gate;
+  }
+
+  get clients(): number {
+    return this.usages().find(({ name }) => name === 'client-streams')?.used ?? 0;
+  }
+
+  usages(): readonly Usage[] {
+    return this.#apis.flatMap((api) => api.usages?.() ?? []);
+  }
+
+  serve(replica: ReplicaApi): void {
+    const [clock, gate] = [this.#clock, this.#gate() as Gate];
+    const session = new ServerSession(replica, clock);
+    const backend = { replica, clock, session, gate, local: gate.local };
+    this.#apis = [quorateApi(backend, { log: silentLog, ...this.#options })];
+    this.#stop = () => session.stop();
+  }
+
+  leave(): void {
+    for (const api of this.#apis) api.leave?.();
+    this.#apis = [];
+    this.#stop();
+  }
+
+  accept(stream: ClientStream, client = rootClient): void {
+    serveStream(this.#apis, stream, client);
+  }
+}
