@@ -34,6 +34,7 @@ import {
   leasesPerCommandMax,
   leaseTtlMillisDefault,
   leaseTtlMillisMax,
+  lockHoldersMax,
   lockNameBytesMax,
   streamNameBytesMax,
 } from '../base/limits.js';
@@ -92,9 +93,6 @@ import type {
 
 /** Longest name of a lock or an election, and longest text of a policy, bytes. */
 const policyBytesMax = 4096;
-
-/** Most holders of a lock. The keys of all of them must fit one answer. */
-const holdersMax = 1000;
 
 const whole = wholeFrom(0);
 const count = wholeFrom(1);
@@ -335,7 +333,7 @@ export const takes = {
     options: optionsOf<LockOptions>()({
       ...waiting,
       value: optional(ownBytes, new Uint8Array(0)),
-      holders: optional(wholeFrom(1, holdersMax), 1),
+      holders: optional(wholeFrom(1, lockHoldersMax), 1),
     }),
   }),
   elect: call({ name: lockName, value: ownBytes, options: optionsOf<ElectOptions>()(waiting) }),

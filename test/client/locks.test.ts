@@ -8,7 +8,6 @@ import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../src/base/errors.js';
 import type { LeaseId } from '../../src/base/lease-id.js';
 import { Rng } from '../../src/base/rng.js';
-import { KeyCalls } from '../../src/client/calls/key-calls.js';
 import type { Leadership, Lock } from '../../src/client/calls/lock-calls.js';
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
@@ -360,31 +359,31 @@ test('names do not get into the way of longer ones', async () => {
 test('what was waited for may be forgotten: who waits or observes looks again', async () => {
   const { clock, cluster } = world();
   const [holder, other] = [clientOf(cluster), clientOf(cluster)];
-  const { watch } = KeyCalls.prototype;
   let forgotten = 0;
-  KeyCalls.prototype.watch = function (this: KeyCalls, what) {
-    forgotten += 1;
-    // Of a revision that was compacted away long ago.
-    return watch.call(this, forgotten % 2 === 0 ? what : { ...what, revision: 1 });
-  };
-  try {
-    await clock.until(holder.put('a', ''));
-    await clock.until(holder.compact(2));
-    const lock = await clock.until(holder.elect('db', 'one'));
-    const waiting = other.elect('db', 'two');
-    const seen: (string | null)[] = [];
-    void (async () => {
-      for await (const leader of other.observe('db')) seen.push(textOf(leader));
-    })().catch(() => {});
-    await clock.pass(1000);
-    await clock.until(lock.resign());
-    await clock.until(waiting);
-    await clock.pass(1000);
-    assert.equal(seen, ['one', 'two']);
-    assert.ok(forgotten >= 4);
-  } finally {
-    KeyCalls.prototype.watch = watch;
+  for (const { replica } of cluster.servers.values()) {
+    const { watches } = replica;
+    replica.watches = (listener) => {
+      const own = watches(listener);
+      const watch = own.watch.bind(own);
+      // Of a revision that was compacted away long ago.
+      own.watch = (id, what) => watch(id, ++forgotten <= 4 ? { ...what, revision: 1 } : what);
+      return own;
+    };
   }
+  await clock.until(holder.put('a', ''));
+  await clock.until(holder.compact(2));
+  const lock = await clock.until(holder.elect('db', 'one'));
+  const waiting = other.elect('db', 'two');
+  const seen: (string | null)[] = [];
+  void (async () => {
+    for await (const leader of other.observe('db')) seen.push(textOf(leader));
+  })().catch(() => {});
+  await clock.pass(1000);
+  await clock.until(lock.resign());
+  await clock.until(waiting);
+  await clock.pass(1000);
+  assert.equal(seen, ['one', 'two']);
+  assert.ok(forgotten > 4);
 });
 
 test('one leads, and proclaims; others see it, and who comes next', async () => {

@@ -73,6 +73,9 @@ function kinds(text: string | undefined): readonly FaultClass[] {
 
 async function explain(failed: RunResult, options: BatchOptions): Promise<void> {
   console.log(`\nseed ${failed.seed} fails: ${failed.failure}`);
+  if (process.env['SHRINK'] === '0') {
+    return console.log(replayCommand({ seed: failed.seed, ...options }));
+  }
   console.log('shrinking …');
   const small = await shrink(failed.seed, options);
   if (small === null) {

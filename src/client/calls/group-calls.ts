@@ -7,7 +7,7 @@ import { QuorateError } from '../../base/errors.js';
 import { counterMax, leaseTtlMillisDefault, streamNameBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
 import type { GroupState } from '../../machine/commands/group-commands.js';
-import { methods } from '../../wire/client/api.js';
+import { callOf, methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
 import { AbortWatch, FirstAbort } from '../support/abort.js';
 import { recordOf } from '../support/messages.js';
@@ -178,7 +178,7 @@ export abstract class GroupCalls extends LockCalls {
       },
       wait: (then) => {
         this.begin();
-        return this.core.follows.awaitGroup({ stream, group }, then);
+        return this.core.follows.await(callOf(methods.awaitGroup, { stream, group }), then);
       },
     };
   }

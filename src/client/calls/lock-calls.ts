@@ -3,8 +3,10 @@
  * file turns names into keys, and defines what a holder gets.
  */
 
+import { methods } from '../../wire/client/api.js';
 import { leadershipTakes, takes } from '../arguments.js';
 import { untilClosed } from '../readers/reader.js';
+import { leaderOf } from '../support/messages.js';
 import type {
   CallOptions,
   Data,
@@ -14,10 +16,11 @@ import type {
   LockOptions,
   ObserveOptions,
 } from '../types/calls.js';
+import type { CallLimits } from './caller.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease } from './lease.js';
 import { LeaseCalls } from './lease-calls.js';
-import { LockQueue, type Standing } from './lock-queue.js';
+import { LockQueue, type QueueName, type Standing } from './lock-queue.js';
 
 /** Calls about locks and elections. */
 export abstract class LockCalls extends LeaseCalls {
@@ -37,7 +40,7 @@ export abstract class LockCalls extends LeaseCalls {
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const checked = takes.lock.name(name);
     const read = takes.lock.options(options);
-    const line = this.#line('lock', checked, read.holders);
+    const line = this.#line({ name: checked, isElection: false, holders: read.holders });
     return new Lock(await line.stand(read.value, read));
   }
 
@@ -51,7 +54,7 @@ export abstract class LockCalls extends LeaseCalls {
    * leadership.signal.addEventListener('abort', () => console.log('no longer the leader'));
    */
   async elect(name: string, value: Data, options?: ElectOptions): Promise<Leadership> {
-    const line = this.#line('election', takes.elect.name(name));
+    const line = this.#line({ name: takes.elect.name(name), isElection: true, holders: 1 });
     const own = takes.elect.value(value);
     const standing = await line.stand(own, takes.elect.options(options));
     return new Leadership(standing, this);
@@ -65,8 +68,7 @@ export abstract class LockCalls extends LeaseCalls {
    * if (leader !== null) console.log(new TextDecoder().decode(leader.value));
    */
   async leader(name: string, options?: CallOptions): Promise<Leader | null> {
-    const line = this.#line('election', takes.leader.name(name));
-    return await line.first(takes.leader.options(options));
+    return await this.#first(takes.leader.name(name), 0, takes.leader.options(options));
   }
 
   /**
@@ -77,15 +79,33 @@ export abstract class LockCalls extends LeaseCalls {
    * for await (const leader of client.observe('db')) console.log(leader?.token);
    */
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | null> {
-    const line = this.#line('election', takes.observe.name(name));
+    const checked = takes.observe.name(name);
     const { signal } = takes.observe.options(options);
     this.begin();
-    return untilClosed(this.core, line.firsts(signal));
+    return untilClosed(this.core, this.#leaders(checked, signal));
   }
 
-  #line(kind: 'lock' | 'election', name: string, holders = 1): LockQueue {
-    const { core } = this;
-    return new LockQueue(`${kind}/${name}//`, holders, { client: this, core });
+  /** It begins when the program first reads. */
+  async *#leaders(name: string, signal: AbortSignal | undefined): AsyncIterable<Leader | null> {
+    this.begin();
+    yield* this.core.follows.startLeader(name, signal);
+  }
+
+  /** @param lockHolders 0: the name is that of an election */
+  async #first(name: string, lockHolders: number, limits: CallLimits): Promise<Leader | null> {
+    const how = { ...limits, consistency: 'linearizable' } as const;
+    return leaderOf(await this.ask(methods.getLeader, { name, lockHolders }, how));
+  }
+
+  #line(queue: QueueName): LockQueue {
+    const usual = { timeoutMillis: undefined, signal: undefined };
+    return new LockQueue(queue, {
+      client: this,
+      core: this.core,
+      join: (request, options) =>
+        this.write(methods.joinQueue, () => ({ request, options, result: (done) => done })),
+      first: () => this.#first(queue.name, queue.isElection ? 0 : queue.holders, usual),
+    });
   }
 }
 

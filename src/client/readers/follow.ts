@@ -8,7 +8,6 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import type { GroupName } from '../../machine/commands/group-commands.js';
 import { callOf, type EncodedCall, methods, responseOf } from '../../wire/client/api.js';
 import type {
   FollowOrigin,
@@ -16,8 +15,8 @@ import type {
   StreamRecord,
 } from '../../wire/client/client-messages.js';
 import type { ClusterMove } from '../link/cluster-binding.js';
-import { recordOf } from '../support/messages.js';
-import type { PrefixRecord, StreamFollow } from '../types/calls.js';
+import { leaderOf, recordOf } from '../support/messages.js';
+import type { Leader, PrefixRecord, StreamFollow } from '../types/calls.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';
 
 /** The memory of a record besides its data, bytes. */
@@ -40,10 +39,10 @@ interface PrefixPlan {
   readonly signal: AbortSignal | undefined;
 }
 
-type Open = Follow | PrefixFollow | GroupWait;
+type Open = Follow | PrefixFollow | LeaderFollow | Wait;
 type Ended = (gone: Open) => void;
 
-/** All follows of a client, and its consumers that wait for a record. */
+/** All follows of a client, and its calls that wait. */
 export class Follows extends Readers<Open> {
   readonly #deps: ReaderDeps;
 
@@ -60,10 +59,15 @@ export class Follows extends Readers<Open> {
     return this.#started(new PrefixFollow(plan, this.#deps, this.ended));
   }
 
-  /** Calls `then` once: when the group may have a record, or with an error.
+  /** Yields the leader of an election, now and whenever it or its value changes. */
+  startLeader(name: string, signal: AbortSignal | undefined): AsyncIterable<Leader | null> {
+    return this.#started(new LeaderFollow({ name, signal }, this.#deps, this.ended));
+  }
+
+  /** Makes a call that may wait for long. Calls `then` once: after its response, or with an error.
    * @returns a function that cancels the wait. */
-  awaitGroup(group: GroupName, then: (error?: unknown) => void): () => void {
-    const wait = this.#started(new GroupWait(group, this.#deps, this.ended));
+  await(call: EncodedCall, then: (error?: unknown) => void): () => void {
+    const wait = this.#started(new Wait(call, this.#deps, this.ended));
     wait.next().then(({ done }) => {
       wait.close();
       if (done !== true) then();
@@ -174,20 +178,61 @@ class PrefixFollow extends Reader<PrefixRecord> {
   }
 }
 
-/** Has one item: the group may have a record. */
-class GroupWait extends Reader<true> {
-  readonly #group: GroupName;
+class LeaderFollow extends Reader<Leader | null> {
+  readonly #name: string;
+  /** That of the last message; 0: there was none in this cluster. */
+  #revision = 0;
+  /** The last item, with its own copy of the value; undefined: there was none. */
+  #given: Leader | null | undefined;
 
-  constructor(group: GroupName, deps: ReaderDeps, ended: Ended) {
-    super(deps, undefined, ended);
-    this.#group = group;
+  constructor(
+    plan: { readonly name: string; readonly signal: AbortSignal | undefined },
+    deps: ReaderDeps,
+    ended: Ended,
+  ) {
+    super(deps, plan.signal, ended);
+    this.#name = plan.name;
   }
 
-  /** The consumer loses its lease, and ends the wait itself. */
+  moved({ reason, sharedIndex }: ClusterMove): void {
+    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
+    this.#revision = 0;
+  }
+
+  protected question(): EncodedCall {
+    return callOf(methods.observe, { name: this.#name, revision: this.#revision });
+  }
+
+  protected take(response: Uint8Array): void {
+    const message = responseOf(methods.observe.responseType, response);
+    const leader = leaderOf(message);
+    this.#revision = message.revision;
+    if (isSame(leader, this.#given)) return;
+    this.#given = leader && { ...leader, value: leader.value.slice() };
+    this.give(leader, recordBytes + response.length);
+  }
+}
+
+function isSame(now: Leader | null, before: Leader | null | undefined): boolean {
+  if (now === null || !before) return now === before;
+  const mayBe = now.token === before.token && now.value.length === before.value.length;
+  return mayBe && now.value.every((byte, at) => byte === before.value[at]);
+}
+
+/** Has one item: the call has its response. */
+class Wait extends Reader<true> {
+  readonly #call: EncodedCall;
+
+  constructor(call: EncodedCall, deps: ReaderDeps, ended: Ended) {
+    super(deps, undefined, ended);
+    this.#call = call;
+  }
+
+  /** Whoever waits loses its lease, and ends the wait itself. */
   moved(): void {}
 
   protected question(): EncodedCall {
-    return callOf(methods.awaitGroup, this.#group);
+    return this.#call;
   }
 
   protected take(): void {

@@ -7,6 +7,7 @@ import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { type Decoded, ProtobufError } from '../../grpc/protobuf.js';
 import type { KeyResult, KeyValue, TxnResult } from '../../machine/commands/key-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
+import type { Leader } from '../types/calls.js';
 
 /** A record. */
 export function recordOf({ seq, index, term, timeMillis, data, key }: v1.Record): StreamRecord {
@@ -19,6 +20,13 @@ export function keyValueOf(message: v1.KeyValue | null): KeyValue {
   if (message === null) throw new ProtobufError('a key is missing');
   const { key, value, createRevision, modRevision, version, lease } = message;
   return { key, value, createRevision, modRevision, version, lease: leaseIdOf64(lease) };
+}
+
+/** The leader of an election; null: there is none. */
+export function leaderOf({ leader }: v1.LeaderResponse): Leader | null {
+  if (leader === null) return null;
+  const { key, value, createRevision: token, lease } = keyValueOf(leader);
+  return { key: new TextDecoder().decode(key), token, value, lease };
 }
 
 /** The result of a transaction. @throws ProtobufError */

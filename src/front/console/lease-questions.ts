@@ -20,7 +20,7 @@ const searchedMax = 100_000;
 const queuesMax = 200;
 const placesMax = 20;
 
-/** The keys of client/calls/lock-queue.ts. */
+/** The keys of front/quorate/lock-methods.ts. */
 const ownPlace = /^(lock|election)\/(.*)\/\/(?:of-(\d+)\/)?\d{16}$/s;
 
 /** A lease for the console; null: it does not exist. */

@@ -285,7 +285,8 @@ class Turn<R> {
   }
 
   #await(place: Place & { readonly lease: LeaseId }, first: Taken): void {
-    const turn = new LockTurn(this.#context, queueOf(this.#name), place);
+    const queue = { keys: queueOf(this.#name), holders: 1, isSequential: false };
+    const turn = new LockTurn(this.#context, queue, place);
     if (this.#ownsLease) this.#keepAlive(place.lease);
     turn.wait((error) => {
       this.#renewal?.cancel();

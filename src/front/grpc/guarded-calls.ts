@@ -41,6 +41,8 @@ export type Rule<Request> = 'anyone' | 'user' | 'status' | 'itself' | 'root' | N
 /** A method with one request. It answers now or later, and may throw GrpcFailure. */
 export interface Handler<Request, Response> {
   readonly rule: Rule<Request>;
+  /** It only reads, and waits for long before it answers. So it counts as a watch. */
+  readonly isWatch?: boolean;
   /** The rule is only checked against the newest permissions of the cluster. */
   readonly catchesUp?: boolean;
   readonly handle: (request: Request, call: Call<Response>) => void;
@@ -117,8 +119,9 @@ function methodOf(
   if ('open' in plain) {
     return { ...plain, open: (call) => new GuardedCall(guard, check, call).open(plain.open) };
   }
+  const isLong = responseStream || plain.isWatch === true;
   const handle = (request: never, call: Call<never>): void =>
-    new GuardedCall(guard, check, call).handle(request, plain.handle, responseStream);
+    new GuardedCall(guard, check, call).handle(request, plain.handle, isLong);
   return { ...plain, handle };
 }
 

@@ -3,18 +3,33 @@
  * keys with leases, and the key that was created first holds the lock. With n holders, the first n
  * keys do.
  *
- * Invariants: a client gets its turn only if fewer than n older keys were in the queue, and its own
- * key still existed after that.
- * A client that stops waiting gives up a key that its call has created,
+ * Invariants: a client gets its turn only if its key was in the queue, with fewer than n older
+ * ones. A client that stops waiting gives up a key that its call has created,
  * unless a repeat of the call has written the key since. That repeat may hold the lock.
  */
 
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { conditional, wholeRange } from '../../machine/commands/built-commands.js';
-import type { Claim, KeyRange, KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
+import type {
+  Claim,
+  KeyRange,
+  KeyValue,
+  RangeOp,
+  TxnOp,
+} from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
+import { noKeys } from '../base/local-state.js';
 import type { Backend } from './api.js';
+
+/** The keys of a lock. */
+export interface LockQueue {
+  readonly keys: KeyRange;
+  /** More than one needs `isSequential`. */
+  readonly holders: number;
+  /** Older keys come first, so no read needs to sort the queue. */
+  readonly isSequential: boolean;
+}
 
 /** A place in a queue. */
 export interface Place extends Claim {
@@ -30,16 +45,13 @@ const lost: ErrorInfo = {
 /** One client's wait for a lock, until no older key is in the queue. */
 export class LockTurn {
   readonly #backend: Backend;
-  readonly #queue: KeyRange;
+  readonly #queue: LockQueue;
   readonly #place: Place;
-  readonly #holders: number;
   /** Null: the wait has ended. */
   #done: ((error: ErrorInfo | null) => void) | null = null;
   #watches: ClientWatches | null = null;
 
-  /** @param holders if more than one, the keys must be sorted by their age */
-  constructor(backend: Backend, queue: KeyRange, place: Place, holders = 1) {
-    this.#holders = holders;
+  constructor(backend: Backend, queue: LockQueue, place: Place) {
     this.#backend = backend;
     this.#queue = queue;
     this.#place = place;
@@ -51,26 +63,24 @@ export class LockTurn {
    */
   wait(done: (error: ErrorInfo | null) => void, blocked: () => void = () => undefined): void {
     this.#done = done;
-    const before = {
-      ...wholeRange(this.#queue),
-      sortBy: 'create',
-      descending: true,
-      limit: this.#holders,
-      keysOnly: true,
-      maxCreateRevision: this.#place.createRevision - 1,
-    } as const;
+    const { keys, holders, isSequential } = this.#queue;
+    const { key, createRevision } = this.#place;
+    const older: RangeOp = isSequential
+      ? wholeRange({ key: keys.key, end: key })
+      : { ...wholeRange(keys), sortBy: 'create', maxCreateRevision: createRevision - 1 };
+    const before = { ...older, descending: true, limit: holders, keysOnly: true };
+    const success = [wholeRange({ key, end: null }), before];
     const look = (): void => {
-      this.#read(before, (older, revision) => {
-        this.#ifInQueue(() => {
-          const { key } = this.#place;
-          const farthest = older[this.#holders - 1];
-          if (farthest === undefined) return this.#end()?.(null);
-          // Of the others, only the places right before are watched, so that a deletion does not
-          // wake the whole queue.
-          const ahead = { key: farthest.key, end: this.#holders === 1 ? null : key };
-          this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
-          blocked();
-        });
+      this.#read({ ...noKeys, success }, ([own, found], revision) => {
+        // The lease may have expired during the wait.
+        if (own?.[0]?.createRevision !== createRevision) return this.fail(lost);
+        const farthest = found?.[holders - 1];
+        if (farthest === undefined) return this.#end()?.(null);
+        // Of the others, only the places right before are watched, so that a deletion does not wake
+        // the whole queue.
+        const ahead = { key: farthest.key, end: holders === 1 ? null : key };
+        this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
+        blocked();
       });
     };
     look();
@@ -98,22 +108,17 @@ export class LockTurn {
     return done;
   }
 
-  /** The lease may have expired during the wait. */
-  #ifInQueue(then: () => void): void {
-    const { key, createRevision } = this.#place;
-    this.#read(wholeRange({ key, end: null }), ([own]) => {
-      if (own?.createRevision === createRevision) then();
-      else this.fail(lost);
-    });
-  }
-
-  #read(op: RangeOp, then: (keys: readonly KeyValue[], revision: number) => void): void {
+  /** @param then gets the keys of each range of the transaction */
+  #read(op: TxnOp, then: (keys: readonly (readonly KeyValue[])[], revision: number) => void): void {
     this.#backend.replica.readKeys(op, 'linearizable', (outcome) => {
       if (this.#done === null) return;
       if (!outcome.ok) return this.fail(outcome.error);
       const { result, revision } = outcome.value;
-      assert(result.kind === 'range', 'a range has a result of its kind');
-      then(result.keys, revision);
+      assert(result.kind === 'txn', 'a transaction has a result of its kind');
+      then(
+        result.results.map((each) => (each.kind === 'range' ? each.keys : [])),
+        revision,
+      );
     });
   }
 

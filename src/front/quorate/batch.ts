@@ -451,7 +451,7 @@ export class Batch
 }
 
 function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
-  if (name === 'Watch') return 'watches';
+  if (name === 'Watch' || name === 'AwaitTurn' || name === 'Observe') return 'watches';
   return sendsMany || waits ? 'follows' : 'requests';
 }
 

@@ -57,10 +57,10 @@ export function groupMethods(backend: Backend) {
     awaitGroup: {
       rule: toConsume,
       waits: true,
+      isWatch: true,
       handle: (request, call) => {
         const cancel = replica.onDeliverable(request, () => call.reply({}));
         if (!call.isOver) whileServing(backend, call, cancel);
-        checkWhileWaiting(call);
       },
     },
 

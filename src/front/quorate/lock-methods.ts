@@ -23,7 +23,9 @@ import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import {
   type Compare,
+  type KeyOp,
   type KeyRange,
+  type KeyResult,
   type KeyValue,
   sequentialKey,
   type TxnOp,
@@ -31,7 +33,7 @@ import {
 import type { ClientWatches, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
 import { type Backend, replyOf } from '../grpc/api.js';
 import { checkWhileWaiting, sessionOf } from '../grpc/guarded-calls.js';
-import { LockTurn, type Place } from '../grpc/lock-turn.js';
+import { type LockQueue, LockTurn, type Place } from '../grpc/lock-turn.js';
 import {
   badRequest,
   claimOf,
@@ -53,12 +55,13 @@ const locked: ErrorInfo = { code: 'LOCKED', message: 'another client holds the l
 
 /** The methods by their names. */
 export function lockMethods(backend: Backend) {
-  const toSeeLeader = ({ name }: v1.LeaderRequest): Need => [
-    toRead(queueOf('election', name).keys),
-  ];
+  const toSeeLeader = (request: v1.LeaderRequest): Need => [toRead(observedKeys(request))];
   return {
     lock: waitingMethod(backend, 'lock'),
     campaign: waitingMethod(backend, 'election'),
+
+    joinQueue: joinMethod(),
+    awaitTurn: awaitMethod(backend),
 
     unlock: writing({
       order: (fence) =>
@@ -81,28 +84,26 @@ export function lockMethods(backend: Backend) {
     getLeader: {
       rule: toSeeLeader,
       reads: oneRow,
-      handle: ({ name }, call) => {
+      handle: (request, call) => {
         const answer = orFail(call, (leader: Leader) => call.reply(leaderResponse(leader)));
-        readLeader(backend.replica, queueOf('election', name).keys, 0, answer);
+        readLeader(backend.replica, observedKeys(request), 0, answer);
       },
     },
 
     observe: {
       rule: toSeeLeader,
-      handle: ({ name, revision }, call) => {
-        const observer = new Observer(backend.replica, queueOf('election', name).keys, call);
+      handle: (request, call) => {
+        const observer = new Observer(backend.replica, observedKeys(request), call);
         whileServing(backend, call, () => observer.stop());
-        observer.look(revision);
+        observer.look(request.revision);
       },
     },
   } satisfies Partial<Methods>;
 }
 
 /** The keys of a name. */
-interface Queue {
-  readonly holders: number;
-  /** Those for this number of holders, and those for others. */
-  readonly keys: KeyRange;
+interface Queue extends LockQueue {
+  /** Those for other numbers of holders. */
   readonly others: readonly KeyRange[];
 }
 
@@ -121,7 +122,83 @@ function queueOf(kind: Kind, name: string, holders = 1): Queue {
   const own = holders === 1 ? all : `${all}of-${holders}/`;
   // A colon comes after all digits, and a tilde after all letters.
   const [keys, later] = [range(own, `${own}:`), range(`${own}:`, `${all}~`)];
-  return { holders, keys, others: own === all ? [later] : [range(all, own), later] };
+  const others = own === all ? [later] : [range(all, own), later];
+  return { keys, holders, isSequential: true, others };
+}
+
+function queueIn({ name, isElection, holders }: v1.QueueRequest): Queue {
+  return queueOf(isElection ? 'election' : 'lock', name, holders || 1);
+}
+
+function observedKeys({ name, lockHolders }: v1.LeaderRequest): KeyRange {
+  return queueOf(lockHolders > 0 ? 'lock' : 'election', name, lockHolders || 1).keys;
+}
+
+/** @throws GrpcFailure */
+function leaseIn(request: { readonly lease: string }): LeaseId {
+  const lease = leaseIdOf64(request.lease);
+  if (lease === 0) throw badRequest('a lock needs a lease: call GrantLease first');
+  return lease;
+}
+
+/** Takes a place at the end of the queue, and reads it with those right before it. */
+function joining({ keys, holders }: Queue, lease: LeaseId, value: Uint8Array): readonly KeyOp[] {
+  return [
+    { op: 'put', key: keys.key, sequential: true, value, lease, prevKv: false },
+    { ...wholeRange(keys), descending: true, limit: holders + 1, keysOnly: true },
+  ];
+}
+
+/** The place that `joining` has taken; null: these are the results of other operations. */
+function joined({ keys, holders }: Queue, [put, last]: readonly KeyResult[], revision: number) {
+  if (put?.kind !== 'put' || last?.kind !== 'range') return null;
+  const key = sequentialKey(keys.key, revision);
+  return { key, createRevision: revision, isNew: true, hasTurn: last.keys.length <= holders };
+}
+
+/** Executes operations unless the name has keys for another number of holders. */
+function ifAgreed({ others }: Queue, success: readonly KeyOp[]): TxnOp {
+  const compares = others.map(
+    (range): Compare => ({ ...range, relation: '=', target: { of: 'version', number: 0 } }),
+  );
+  return { op: 'txn', compares, success, failure: [] };
+}
+
+function disagreement({ holders }: Queue): ErrorInfo {
+  const what = `others use this lock with a number of holders other than ${holders}`;
+  return { code: 'CONFLICT', message: `${what}: use the same number, or another name` };
+}
+
+function joinMethod(): Methods['joinQueue'] {
+  return writing({
+    order: (request) => {
+      const queue = queueIn(request);
+      return ifAgreed(queue, joining(queue, leaseIn(request), request.value));
+    },
+    response: (reply, request) => {
+      const { results, revision } = expect(reply, 'txn');
+      const place = joined(queueIn(request), results, revision);
+      if (place === null) throw failure(disagreement(queueIn(request)));
+      return { position: { key: place.key, token: revision }, hasTurn: place.hasTurn };
+    },
+  });
+}
+
+function awaitMethod(backend: Backend): Methods['awaitTurn'] {
+  return {
+    waits: true,
+    isWatch: true,
+    rule: (request) => [toRead(queueIn(request).keys)],
+    handle: (request, call) => {
+      const queue = queueIn(request);
+      const createRevision = request.position?.token ?? 0;
+      // Not the key in the request, which could be one that the caller may not read.
+      const key = sequentialKey(queue.keys.key, createRevision);
+      const turn = new LockTurn(backend, queue, { key, createRevision, isNew: false });
+      whileServing(backend, call, turn.cancel);
+      turn.wait((error) => (error === null ? call.reply({}) : call.fail(grpcError(error))));
+    },
+  };
 }
 
 /** One call of Lock or Campaign. */
@@ -141,9 +218,7 @@ function waitingMethod(backend: Backend, kind: Kind): Methods['lock'] {
     },
     handle: (request, call) => {
       const queue = queueOf(kind, request.name, request.holders || 1);
-      const lease = leaseIdOf64(request.lease);
-      if (lease === 0) throw badRequest('a lock needs a lease: call GrantLease first');
-      enter(backend, { queue, lease, request, call });
+      enter(backend, { queue, lease: leaseIn(request), request, call });
     },
   };
 }
@@ -153,12 +228,10 @@ function enter(backend: Backend, waiter: Waiter): void {
   const { queue, lease, request, call } = waiter;
   const entered = orFail(call, (reply: Reply) => {
     const place = placeOf(waiter, reply);
-    if (place === null) {
-      const what = `others use this lock with a number of holders other than ${queue.holders}`;
-      const message = `${what}: use the same number, or another name`;
-      return call.fail(grpcError({ code: 'CONFLICT', message }));
-    }
-    if (request.keepPosition) return awaitTurn(backend, waiter, { ...place, isNew: false });
+    if (place === null) return call.fail(grpcError(disagreement(queue)));
+    // A client that has left gives up its place below.
+    if (place.hasTurn && !call.isOver)
+      return call.reply({ key: place.key, token: place.createRevision });
     if (place.isNew) return awaitTurn(backend, waiter, place);
     // After this write, the earlier call no longer deletes the key when it ends.
     const put = { op: 'put', key: place.key, value: request.value, lease, prevKv: false } as const;
@@ -173,33 +246,27 @@ function enter(backend: Backend, waiter: Waiter): void {
 
 /** Takes a place at the end of the queue. If the lease has one already, reads the queue instead. So
  * a client that repeats its call does not wait for itself. */
-function entering({ queue: { keys, others }, lease, request: { value } }: Waiter): TxnOp {
+function entering({ queue, lease, request }: Waiter): TxnOp {
   const take: TxnOp = {
     op: 'txn',
-    compares: [{ ...keys, relation: '!=', target: { of: 'lease', number: lease } }],
-    success: [{ op: 'put', key: keys.key, sequential: true, value, lease, prevKv: false }],
-    failure: [{ ...wholeRange(keys), keysOnly: true }],
+    compares: [{ ...queue.keys, relation: '!=', target: { of: 'lease', number: lease } }],
+    success: joining(queue, lease, request.value),
+    failure: [{ ...wholeRange(queue.keys), keysOnly: true }],
   };
-  const compares = others.map(
-    (range): Compare => ({ ...range, relation: '=', target: { of: 'version', number: 0 } }),
-  );
-  return { op: 'txn', compares, success: [take], failure: [] };
+  return ifAgreed(queue, [take]);
 }
 
 /** The place that `entering` has taken or found; null: the name has another number of holders. */
-function placeOf({ queue, lease }: Waiter, reply: Reply): Place | null {
+function placeOf({ queue, lease }: Waiter, reply: Reply): ReturnType<typeof joined> {
   const { results, revision } = replyOf(reply, 'txn');
-  const [take] = results;
-  const [result] = take?.kind === 'txn' ? take.results : [];
-  if (result?.kind === 'put') {
-    return { key: sequentialKey(queue.keys.key, revision), createRevision: revision, isNew: true };
-  }
-  const own = result?.kind === 'range' && result.keys.find((each) => each.lease === lease);
-  return own ? { key: own.key, createRevision: own.createRevision, isNew: false } : null;
+  const inner = results[0]?.kind === 'txn' ? results[0].results : [];
+  const own = inner[0]?.kind === 'range' && inner[0].keys.find((each) => each.lease === lease);
+  if (!own) return joined(queue, inner, revision);
+  return { key: own.key, createRevision: own.createRevision, isNew: false, hasTurn: false };
 }
 
 function awaitTurn(backend: Backend, { queue, request, call }: Waiter, place: Place): void {
-  const turn = new LockTurn(backend, queue.keys, place, queue.holders);
+  const turn = new LockTurn(backend, queue, place);
   let timer: Timer | null = null;
   const done = (error: ErrorInfo | null): void => {
     timer?.cancel();
