@@ -29,6 +29,9 @@ const formats = 'machine/(?:formats|command-format|[a-z]+/[a-z]+-format)\\.ts';
 /** How bytes are read and written: a folder below all that uses it. */
 const byteFormats = 'wire/bytes/(?:byte-(?:reader|writer)|format|refusal-format|wire-error)\\.ts';
 
+/** The messages of quorate.v1, and their encoding. */
+const api = ['generated/quorate/', 'grpc/protobuf\\.ts'];
+
 /** What every front end may import. */
 const front = ['base/', 'wire/', commands, 'replica/api\\.ts', 'front/base/'];
 
@@ -58,6 +61,7 @@ const table = [
     files: [
       'base/',
       'raft/',
+      ...api,
       commands,
       formats,
       'machine/snapshot/state-rows\\.ts',
@@ -97,8 +101,8 @@ const table = [
   {
     name: 'transport',
     from: 'transport/',
-    files: ['base/', 'raft/types\\.ts', 'raft/messages\\.ts', 'wire/'],
-    node: ['crypto', 'dgram', 'dns', 'dns/promises', 'net', 'os', 'tls'],
+    files: ['base/', 'raft/types\\.ts', 'raft/messages\\.ts', 'wire/', 'grpc/'],
+    node: ['crypto', 'dgram', 'dns', 'dns/promises', 'http2', 'net', 'os', 'tls'],
     // noble: the cipher of private networks (docs/operating.md).
     packages: [...libp2pFamily, '@noble/ciphers'],
   },
@@ -122,12 +126,6 @@ const table = [
     packages: ['sorted-btree'],
   },
   { name: 'front-base', from: 'front/base/', files: front },
-  // The native protocol's own library is our transport: a stream of its port.
-  {
-    name: 'front-native',
-    from: 'front/native/',
-    files: [...front, 'transport/api/transport\\.ts'],
-  },
   {
     name: 'front-http',
     from: 'front/http/',
@@ -176,6 +174,7 @@ const table = [
       'grpc/',
       'front/grpc/(?:api|guarded-calls|lock-turn)\\.ts',
       'machine/commands/byte-(?:order|text)\\.ts',
+      'transport/api/transport\\.ts',
     ],
   })),
   // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0081.
@@ -187,7 +186,7 @@ const table = [
   {
     name: 'client',
     from: 'client/',
-    files: ['base/', 'wire/', commands, 'transport/'],
+    files: ['base/', 'wire/', ...api, commands, 'transport/'],
     packages: ['valibot'],
   },
   {
@@ -212,7 +211,7 @@ const table = [
     name: 'cli',
     from: 'cli/',
     except: 'cli/zk/zookeeper-client\\.ts',
-    files: ['base/', 'client/', 'server/', 'machine/commands/permission-names\\.ts'],
+    files: ['base/', 'client/', 'server/', 'machine/commands/(?:auth-commands|permission-names)\\.ts'],
     node: ['[a-z0-9_/]+'],
     packages: ['cli-progress', 'cli-table3', 'commander'],
   },

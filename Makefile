@@ -80,7 +80,7 @@ endef
 
 .NOTPARALLEL:
 .PHONY: help run-server cluster kill-leader demo failover-test stale-read-demo test test-long check \
-  check-code check-types check-lint check-package sim mutants lab compat soak install build fix \
+  check-code check-types check-lint check-proto check-package sim mutants lab compat soak install build fix \
   bench deb executable clean
 
 help:
@@ -123,7 +123,7 @@ test-long: build ## Run the longer suites; bin/install-tools.sh installs what th
 
 check: check-code test ## Check types, lint, imports and dead code, and run the tests
 
-check-code: check-types check-lint
+check-code: check-types check-lint check-proto
 	$(BIN)/depcruise --config .dependency-cruiser.cjs src
 	$(BIN)/knip
 	$(BIN)/typedoc --options docs/typedoc.json --emit none --logLevel Warn
@@ -135,6 +135,11 @@ check-types: install
 
 check-lint: install
 	$(BIN)/biome ci
+
+# Compares with the commit that the upgrade test uses. A shallow clone lacks it.
+check-proto: install
+	$(BIN)/buf lint
+	$(BIN)/buf breaking --against ".git#ref=$$(grep -oE '[0-9a-f]{40}' test/process/older-version.ts)"
 
 # Installs the package on other versions of Node, and the last commit from git.
 check-package: build

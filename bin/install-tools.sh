@@ -192,8 +192,9 @@ install_groups() {
       ;;
     zookeeper) packages libzookeeper-java default-jre-headless python3-kazoo python3-pure-sasl ;;
     grpc)
-      packages python3-grpcio python3-grpc-tools python3-protobuf python3-pkg-resources golang-go \
-        golang-google-grpc-dev protobuf-compiler protoc-gen-go-1-3 protoc-gen-go-grpc
+      packages python3-grpcio python3-protobuf python3-pkg-resources golang-go \
+        golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev protobuf-compiler \
+        protobuf-compiler-grpc protoc-gen-go protoc-gen-go-grpc
       ;;
     chromium) packages chromium fonts-inter ;;
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;

@@ -1,6 +1,6 @@
 // A job queue by gRPC. With arguments it adds these jobs; without, it does jobs until none is left.
 //
-// Copy it and quorate.proto into a new folder. Then:
+// Copy it and src/proto/quorate/v1/quorate.proto into a new folder. Then:
 //
 //	protoc --go_out=. --go-grpc_out=. quorate.proto
 //	go mod init worker && go mod tidy && go build
@@ -44,7 +44,7 @@ func main() {
 			break
 		}
 		fmt.Printf("doing %s\n", records[0].Data)
-		seqs := []int64{records[0].Seq}
+		seqs := []uint64{records[0].Seq}
 		must(quorate.Acknowledge(ctx, &pb.AcknowledgeRequest{Stream: "chores", Group: "workers", Lease: lease, Seqs: seqs}))
 		must(quorate.KeepAlive(ctx, &pb.LeaseRequest{Lease: lease}))
 	}

@@ -1,6 +1,8 @@
 """A job queue by gRPC. With arguments it adds these jobs; without, it does jobs until none is left.
 
-Generate its modules first: python3 -m grpc_tools.protoc -I .. --python_out=. --grpc_python_out=. quorate.proto
+Generate its modules first, after `pip install grpcio-tools`:
+
+    python3 -m grpc_tools.protoc -I ../../src/proto/quorate/v1 --python_out=. --grpc_python_out=. quorate.proto
 """
 
 import os

@@ -123,27 +123,27 @@ tests:
   - interval: 1m
     input_series:
       - {
-          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="0.008"}',
+          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="Put",le="0.008"}',
           values: "0+50x30",
         }
       - {
-          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="1.024"}',
+          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="Put",le="1.024"}',
           values: "0+100x30",
         }
       - {
-          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="write",le="+Inf"}',
+          series: 'quorate_request_duration_seconds_bucket{job="bad",instance="bad",method="Put",le="+Inf"}',
           values: "0+100x30",
         }
       - {
-          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="0.008"}',
+          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="Put",le="0.008"}',
           values: "0+100x30",
         }
       - {
-          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="1.024"}',
+          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="Put",le="1.024"}',
           values: "0+100x30",
         }
       - {
-          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="write",le="+Inf"}',
+          series: 'quorate_request_duration_seconds_bucket{job="good",instance="good",method="Put",le="+Inf"}',
           values: "0+100x30",
         }
     alert_rule_test:

@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findPython, testWith, tool } from '../requirements.js';
+import { findPrograms, findPython, testWith, tool } from '../requirements.js';
 import { freePort } from './free-port.js';
 import { type ServerProcess, Servers, within } from './servers.js';
 
@@ -266,21 +266,50 @@ test('rate limiter: all servers together allow exactly the limit in each window'
   assert.is(await brief.ask('/bob'), 200, 'a new window has begun');
 });
 
-const grpcPython = findPython('grpc_tools.protoc', 'grpc');
-const testWithPython = testWith(tool('gRPC for Python', 'grpc', () => grpcPython !== undefined));
+const grpcPython = findPython('grpc', 'google.protobuf');
+const testWithPython = testWith(
+  tool('gRPC for Python', 'grpc', () => grpcPython !== undefined),
+  tool('protoc', 'grpc'),
+  tool('grpc_python_plugin', 'grpc'),
+);
+
+/** Generates the modules, and runs an example. Debian's grpc_tools is too old for optional fields. */
+async function runPython(server: number, file: string, ...args: string[]): Promise<string> {
+  const { folder, all } = servers;
+  await promisify(execFile)('protoc', [
+    `--plugin=protoc-gen-grpc_python=${findPrograms('grpc_python_plugin')[0]}`,
+    `--python_out=${folder}`,
+    `--grpc_python_out=${folder}`,
+    '--proto_path=src/proto/quorate/v1',
+    'quorate.proto',
+  ]);
+  const env = { ...process.env, PYTHONPATH: folder, QUORATE_TARGETS: all[server]?.address };
+  const command = [`docs/examples/${file}`, ...args];
+  return (await promisify(execFile)(grpcPython as string, command, { env })).stdout;
+}
 
 testWithPython('worker.py does each job once, by gRPC', async () => {
-  const { folder, all } = servers;
-  const run = async (server: number, ...words: readonly string[]): Promise<string> => {
-    const env = { ...process.env, PYTHONPATH: folder, QUORATE_TARGETS: all[server]?.address };
-    return (await promisify(execFile)(grpcPython as string, words, { env })).stdout;
-  };
-  const outputs = [`--python_out=${folder}`, `--grpc_python_out=${folder}`];
-  await run(0, '-m', 'grpc_tools.protoc', '-I', 'docs', ...outputs, 'quorate.proto');
-  await run(0, 'docs/examples/worker.py', 'mail');
-  await run(1, 'docs/examples/worker.py', 'mail', 'backup');
-  assert.is(await run(2, 'docs/examples/worker.py'), 'doing mail\ndoing backup\n');
-  assert.is(await run(0, 'docs/examples/worker.py'), '');
+  await runPython(0, 'worker.py', 'mail');
+  await runPython(1, 'worker.py', 'mail', 'backup');
+  assert.is(await runPython(2, 'worker.py'), 'doing mail\ndoing backup\n');
+  assert.is(await runPython(0, 'worker.py'), '');
+});
+
+testWithPython('retire.py waits for the lock, runs a transaction and removes a member', async () => {
+  const spare = await servers.add('spare');
+  await servers.untilStandby();
+  await spare.kill();
+  const client = await servers.client();
+  const lock = await client.lock('maintenance');
+  const retired = runPython(1, 'retire.py', 'spare');
+  const signal = AbortSignal.timeout(waitMillisMax);
+  const queue = { prefix: 'lock/maintenance//', revision: lock.token + 1, signal };
+  for await (const _ of client.watch(queue)) break;
+  assert.is(await client.get('retired/spare'), null, 'it waits for the lock');
+  await lock.release();
+  assert.match(await retired, /spare/);
+  assert.not.ok((await client.status()).members.some(({ name }) => name === 'spare'));
+  assert.match(await runPython(2, 'retire.py', 'spare'), /^first asked for by \S+\n$/);
 });
 
 /** Debian's libraries for Go. They are found by their folder, not as modules. */

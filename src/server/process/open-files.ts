@@ -10,7 +10,7 @@ import type { Log } from '../../base/log.js';
  * segments open for reading, and up to 20 for snapshots, connections, dials and metrics. */
 const ownMax = 64;
 
-/** Enough for all clients that a server accepts by default. */
+/** Enough for 1,000 clients. Few servers have more. */
 const wanted = 2048;
 
 /** The maximum number of incoming connections. Logs a warning if that is low. */
