@@ -44,7 +44,7 @@ const unfound = ['unknown', 'undetermined'];
  * `packages`: names in node_modules. All are parts of regular expressions.
  */
 const table = [
-  // valibot, here and in client: it has no dependencies, clock or I/O. docs/adr/0130.
+  // valibot, here and elsewhere: it has no dependencies, clock or I/O. docs/adr/0130.
   { name: 'base', from: 'base/', files: [], packages: ['valibot'] },
   { name: 'raft', from: 'raft/', files: ['base/'] },
   // sorted-btree: an ordered map without dependencies, a clock or I/O.
@@ -70,12 +70,14 @@ const table = [
       'membership/bootstrap/(?:first|restored)-start\\.ts',
       'transport/api/transport\\.ts',
     ],
+    packages: ['valibot'],
   },
   {
     name: 'storage',
     from: 'storage/',
     except: 'storage/(?:disk/node-disk|folder/folder-lock|store/[^/]+)\\.ts',
     files: ['base/', 'raft/types\\.ts', 'wire/'],
+    packages: ['valibot'],
   },
   // Those that touch the system: the real disk, the lock on a data folder, and the store.
   {
@@ -211,7 +213,12 @@ const table = [
     name: 'cli',
     from: 'cli/',
     except: 'cli/zk/zookeeper-client\\.ts',
-    files: ['base/', 'client/', 'server/', 'machine/commands/(?:auth-commands|permission-names)\\.ts'],
+    files: [
+      'base/',
+      'client/',
+      'server/',
+      'machine/commands/(?:auth-commands|permission-names)\\.ts',
+    ],
     node: ['[a-z0-9_/]+'],
     packages: ['cli-progress', 'cli-table3', 'commander'],
   },

@@ -6,7 +6,7 @@ plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/generated
     strategy: all
-    types: [quorate.v1]
+    types: [quorate.v1, quorate.peer.v1]
     opt:
       - useNullAsOptional=true
       - oneof=unions-value
@@ -16,7 +16,7 @@ plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/generated
     strategy: all
-    exclude_types: [quorate.v1]
+    exclude_types: [quorate.v1, quorate.peer.v1]
     opt:
       - snakeToCamel=false
       - forceLong=bigint

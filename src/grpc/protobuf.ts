@@ -93,7 +93,9 @@ export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array): T {
 
 function read<T>(type: MessageType<T>, reader: BinaryReader): T {
   try {
-    return type.decode(reader);
+    const message = type.decode(reader);
+    if (reader.pos < reader.len) throw new Error('it has an invalid tag');
+    return message;
   } catch (error) {
     const { message } = error as Error;
     throw new ProtobufError(message.includes('SAFE_INTEGER') ? 'a number is beyond 2^53' : message);

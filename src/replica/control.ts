@@ -17,7 +17,7 @@ import { type Configuration, type Index, type MemberId, noMember } from '../raft
 import type { PeerId, Transport } from '../transport/api/transport.js';
 import { controlBeyondHost } from '../wire/bytes/beyond-host.js';
 import type { OperatorReply, OperatorRequest } from '../wire/client/client-messages.js';
-import { decodeControl, encodeControl } from '../wire/peer/peer-codec.js';
+import { decodeControl, encodeControl } from '../wire/peer/control-codec.js';
 import type {
   BootstrapMessage,
   ControlMessage,

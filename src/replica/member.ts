@@ -37,8 +37,8 @@ import {
 import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
 import type { Channel, PeerId, Transport } from '../transport/api/transport.js';
 import { errorBeyondHost } from '../wire/bytes/beyond-host.js';
+import { decodeForward, encodeForward } from '../wire/peer/forward-codec.js';
 import { decodeMessage, encodeMessage } from '../wire/peer/message-codec.js';
-import { decodeForward, encodeForward } from '../wire/peer/peer-codec.js';
 import type { CommandOutcome, Outcome } from './api.js';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
 import { logNote } from './consensus/core-notes.js';

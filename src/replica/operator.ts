@@ -9,8 +9,11 @@
 
 import type { ErrorInfo } from '../base/errors.js';
 import { membersMeantBy } from '../base/member-reference.js';
+import { isOneLine } from '../base/one-line.js';
+import { utf8Length } from '../base/utf8.js';
 import type { Reply } from '../machine/commands/commands.js';
 import { noMember } from '../raft/types.js';
+import { nameBytesMax } from '../wire/bytes/text-limits.js';
 import type {
   ClusterStatus,
   HistoryRow,
@@ -50,6 +53,8 @@ export class Operator {
   perform(request: OperatorRequest, answer: Answer): void {
     const member = this.#deps.member();
     if (member === null) return answer({ ok: false, error: this.#notMember() });
+    const invalid = validateName(request);
+    if (invalid !== null) return answer({ ok: false, error: invalid });
     const { control } = this.#deps;
     switch (request.type) {
       case 'history':
@@ -188,4 +193,13 @@ function isLeaderless(outcome: Outcome<OperatorReply>): boolean {
 
 function wasOvertaken(reply: Reply): boolean {
   return reply.kind === 'refused' && reply.error.code === 'CONFLICT';
+}
+
+/** A name may be passed on to the leader, so it must fit a message between servers. */
+function validateName(request: OperatorRequest): ErrorInfo | null {
+  const name = 'name' in request ? request.name : 'to' in request && request.to;
+  if (name === false || (name === '' && request.type === 'transferLeader')) return null;
+  if (name !== '' && utf8Length(name) <= nameBytesMax && isOneLine(name)) return null;
+  const message = `the name of a server is one line of 1 to ${nameBytesMax} bytes`;
+  return { code: 'BAD_REQUEST', message };
 }

@@ -295,22 +295,25 @@ testWithPython('worker.py does each job once, by gRPC', async () => {
   assert.is(await runPython(0, 'worker.py'), '');
 });
 
-testWithPython('retire.py waits for the lock, runs a transaction and removes a member', async () => {
-  const spare = await servers.add('spare');
-  await servers.untilStandby();
-  await spare.kill();
-  const client = await servers.client();
-  const lock = await client.lock('maintenance');
-  const retired = runPython(1, 'retire.py', 'spare');
-  const signal = AbortSignal.timeout(waitMillisMax);
-  const queue = { prefix: 'lock/maintenance//', revision: lock.token + 1, signal };
-  for await (const _ of client.watch(queue)) break;
-  assert.is(await client.get('retired/spare'), null, 'it waits for the lock');
-  await lock.release();
-  assert.match(await retired, /spare/);
-  assert.not.ok((await client.status()).members.some(({ name }) => name === 'spare'));
-  assert.match(await runPython(2, 'retire.py', 'spare'), /^first asked for by \S+\n$/);
-});
+testWithPython(
+  'retire.py waits for the lock, runs a transaction and removes a member',
+  async () => {
+    const spare = await servers.add('spare');
+    await servers.untilStandby();
+    await spare.kill();
+    const client = await servers.client();
+    const lock = await client.lock('maintenance');
+    const retired = runPython(1, 'retire.py', 'spare');
+    const signal = AbortSignal.timeout(waitMillisMax);
+    const queue = { prefix: 'lock/maintenance//', revision: lock.token + 1, signal };
+    for await (const _ of client.watch(queue)) break;
+    assert.is(await client.get('retired/spare'), null, 'it waits for the lock');
+    await lock.release();
+    assert.match(await retired, /spare/);
+    assert.not.ok((await client.status()).members.some(({ name }) => name === 'spare'));
+    assert.match(await runPython(2, 'retire.py', 'spare'), /^first asked for by \S+\n$/);
+  },
+);
 
 /** Debian's libraries for Go. They are found by their folder, not as modules. */
 const goLibraries = '/usr/share/gocode';

@@ -16,7 +16,7 @@ import { BootstrapRunner, type BootstrapStore } from '../../src/replica/join/boo
 import { ClusterFormation } from '../../src/replica/join/cluster-formation.js';
 import { Peers } from '../../src/replica/peers.js';
 import type { Transport } from '../../src/transport/api/transport.js';
-import { decodeControl, encodeControl } from '../../src/wire/peer/peer-codec.js';
+import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, PeerAddresses } from '../../src/wire/peer/peer-messages.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { hash } from '../membership/bootstrap-judge.js';

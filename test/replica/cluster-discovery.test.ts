@@ -14,7 +14,7 @@ import {
 } from '../../src/replica/join/cluster-formation.js';
 import { Peers } from '../../src/replica/peers.js';
 import type { Transport } from '../../src/transport/api/transport.js';
-import { decodeControl, encodeControl } from '../../src/wire/peer/peer-codec.js';
+import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, DiscoveryReply } from '../../src/wire/peer/peer-messages.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';

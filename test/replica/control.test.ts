@@ -8,7 +8,7 @@ import { Rng } from '../../src/base/rng.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { Control, type ControlDeps } from '../../src/replica/control.js';
 import type { Member } from '../../src/replica/member.js';
-import { decodeControl, encodeControl } from '../../src/wire/peer/peer-codec.js';
+import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, PeerAddresses } from '../../src/wire/peer/peer-messages.js';
 import { HandClock } from './hand-clock.js';
 

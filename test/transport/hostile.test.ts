@@ -162,9 +162,9 @@ const wrongControl: [string, () => Uint8Array][] = [
   ['an unknown kind', () => frame(77, bytes('x'))],
   ['data before the handshake', () => frame(frameKind.data, bytes('x'))],
   ['an acceptance before the handshake', () => frame(frameKind.accepted, bytes(''))],
-  ['a handshake that is no JSON', () => frame(frameKind.handshake, bytes('{'))],
+  ['a malformed handshake', () => frame(frameKind.handshake, bytes('{'))],
   ['a handshake of many megabytes', () => frame(frameKind.handshake, new Uint8Array(256 * 1024))],
-  ['an empty handshake', () => frame(frameKind.handshake, bytes('{}'))],
+  ['an empty handshake', () => frame(frameKind.handshake, bytes(''))],
   ['a question before the handshake', () => frame(frameKind.ask, bytes('1234'))],
   [
     'a question of many bytes',

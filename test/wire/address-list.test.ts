@@ -9,13 +9,9 @@ import type { MemberRecord } from '../../src/membership/gossip/table.js';
 import { addressesMax } from '../../src/wire/bytes/address-list.js';
 import { decodeReply, encodeReply } from '../../src/wire/client/client-codec.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
+import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
 import { decodeHandshake, encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
-import {
-  decodeControl,
-  decodeForward,
-  encodeControl,
-  encodeForward,
-} from '../../src/wire/peer/peer-codec.js';
 import { decodeRecord, encodeRecord } from '../../src/wire/peer/record-codec.js';
 
 const addresses = Array.from({ length: 500 }, (_, i) => `10.96.${i >> 8}.${i & 255}:5555`);

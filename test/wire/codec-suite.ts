@@ -11,6 +11,8 @@ import { type FuzzTarget, fuzz } from './fuzz.js';
 /** What to test, and how values are compared. */
 export interface CodecSuite<Value> extends FuzzTarget<Value> {
   readonly name: string;
+  /** The byte that is added to a message. Protobuf's decoders stop at a zero. @default 0 */
+  readonly extraByte?: number;
   /** The value as it is compared: without caches and without the class of byte arrays. */
   plain?(value: Value): unknown;
 }
@@ -47,6 +49,7 @@ export function codecSuite<Value>(test: Test, suite: CodecSuite<Value>): void {
       const bytes = encode(value);
       const longer = new Uint8Array(bytes.length + 1);
       longer.set(bytes);
+      longer[bytes.length] = suite.extraByte ?? 0;
       let again: Value;
       try {
         again = decode(longer);

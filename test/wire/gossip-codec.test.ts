@@ -6,6 +6,8 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
+import { encode } from '../../src/grpc/protobuf.js';
 import {
   type MemberRecord,
   type MembershipUpdate,
@@ -145,12 +147,13 @@ test('addresses that do not fit are left out of a record, the last first', () =>
 });
 
 test('what a record says is bounded, whoever signed it', () => {
-  const text = (given: object): Uint8Array => Buffer.from(JSON.stringify({ ...sample, ...given }));
+  const text = (given: object): Uint8Array => encode(proto.MemberRecord, { ...sample, ...given });
   assert.is(decodeRecord(text({ localHealth: 1e9 })).localHealth, 8);
   assert.is(decodeRecord(text({ loopDelayMillis: 2 ** 52 })).loopDelayMillis, 3_600_000);
-  assert.not.ok('x' in decodeRecord(text({ x: 1 })), 'a field of a newer version');
+  const field99 = Buffer.from('980601', 'hex');
+  assert.equal(decodeRecord(Buffer.concat([text({}), field99])), decodeRecord(text({})));
   // A number that could be raised no more would silence its server for ever.
-  for (const wrong of [0, -1, 1.5, Number.MAX_SAFE_INTEGER, '7']) {
+  for (const wrong of [0, Number.MAX_SAFE_INTEGER, 2 ** 63]) {
     assert.throws(() => decodeRecord(text({ sequence: wrong })), isWireError, `${wrong}`);
   }
   const ids = Array.from({ length: standbysMax + 1 }, (_, i) => i + 1);
@@ -158,23 +161,18 @@ test('what a record says is bounded, whoever signed it', () => {
     { peerId: '' },
     { peerId: 'a\nb' },
     { disk: 'odd' },
-    { leaving: 1 },
     { standbys: { term: 1, ids } },
-    { standbys: { term: 1, ids: ['7'] } },
+    { standbys: { term: 1, ids: [0] } },
     { standbys: { ids: [7] } },
   ]) {
     assert.throws(() => decodeRecord(text(wrong)), isWireError, JSON.stringify(wrong));
   }
 });
 
-test('a record of an older server names no standbys', () => {
-  const { standbys: _, ...old } = { ...sample, standbys: { term: 2, ids: [7] } };
-  assert.is(decodeRecord(Buffer.from(JSON.stringify(old))).standbys, null);
-});
-
 test('a signature covers the payload and what it is for', () => {
-  const covered = Buffer.from(signedBytes(encodeRecord(sample)));
-  assert.match(covered.toString(), /^quorate member record 1\n\{"/);
+  const payload = encodeRecord(sample);
+  const covered = Buffer.concat([Buffer.from('quorate member record 1\n'), payload]);
+  assert.equal(Buffer.from(signedBytes(payload)), covered);
 });
 
 test.run();

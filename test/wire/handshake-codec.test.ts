@@ -4,6 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
+import { encode } from '../../src/grpc/protobuf.js';
 import { addressesMax } from '../../src/wire/bytes/address-list.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 import {
@@ -19,6 +21,7 @@ codecSuite(test, {
   values: handshake,
   encode: encodeHandshake,
   decode: decodeHandshake,
+  extraByte: 8,
   canonical: false,
 });
 
@@ -33,6 +36,9 @@ const good: Handshake = {
   addresses: ['10.0.0.1:4000'],
 };
 
+/** Encodes without the checks of a writer. */
+const unchecked = (value: object) => encode(proto.Handshake, value);
+
 const faults: [string, object][] = [
   ['no cluster name', { clusterName: '' }],
   ['a long cluster name', { clusterName: 'x'.repeat(129) }],
@@ -40,34 +46,28 @@ const faults: [string, object][] = [
   ['a cluster id that is not hex', { clusterId: `${'ab'.repeat(31)}zz` }],
   ['a short cluster id', { clusterId: 'ab' }],
   ['a cluster id too long', { clusterId: 'ab'.repeat(33) }],
-  ['a cluster id left out', { clusterId: undefined }],
   ['member 0', { memberId: 0 }],
-  ['half a member', { memberId: 1.5 }],
   ['no incarnation', { incarnation: null }],
   ['an upper-case incarnation', { incarnation: '0123456789ABCDEF' }],
   ['a long name', { name: 'ä'.repeat(65) }],
   ['a name with an escape', { name: 'a\u001b[0m' }],
-  ['a protocol that is no number', { protocol: '1' }],
   ['too many addresses', { addresses: Array(addressesMax + 1).fill('a:1') }],
   ['a dialled address too long', { reachedYouAt: 'a'.repeat(263) }],
   ['an address too long', { addresses: ['a'.repeat(263)] }],
-  ['addresses that are no list', { addresses: 'a:1' }],
-  ['a life that is no object', { run: 'ab'.repeat(8) }],
   ['a life without its word', { run: { heard: true } }],
   ['a short word', { run: { word: 'ab'.repeat(7), heard: true } }],
   ['a long word', { run: { word: 'ab'.repeat(9), heard: true } }],
-  ['a life that was neither heard nor not', { run: { word: 'ab'.repeat(8) } }],
 ];
 
 for (const [name, change] of faults) {
   test(`refused: ${name}`, () => {
-    const bytes = Buffer.from(JSON.stringify({ ...good, ...change }));
+    const bytes = unchecked({ ...good, ...change });
     assert.throws(() => decodeHandshake(bytes), isWireError);
   });
 }
 
 test('what stands next to the fault is fine', () => {
-  assert.equal(decodeHandshake(Buffer.from(JSON.stringify(good))), good);
+  assert.equal(decodeHandshake(unchecked(good)), good);
 });
 
 test('a server from before lives were told sends its handshake as before', () => {
@@ -77,7 +77,8 @@ test('a server from before lives were told sends its handshake as before', () =>
 });
 
 test('a field that a newer version added is skipped', () => {
-  assert.equal(decodeHandshake(Buffer.from(JSON.stringify({ ...good, colour: 'red' }))), good);
+  const field99 = Buffer.from('980601', 'hex');
+  assert.equal(decodeHandshake(Buffer.concat([unchecked(good), field99])), good);
 });
 
 test('addresses that do not fit are left out, the last first', () => {
@@ -86,13 +87,9 @@ test('addresses that do not fit are left out, the last first', () => {
     decodeHandshake(encodeHandshake({ ...good, addresses: forty })).addresses,
     forty.slice(0, addressesMax),
   );
-  // Each quote takes two bytes.
-  const long = Array.from({ length: addressesMax }, (_, i) => `${i}${'"'.repeat(250)}:1`);
-  const bytes = encodeHandshake({ ...good, addresses: long });
-  assert.ok(bytes.length <= handshakeBytesMax);
-  const read = decodeHandshake(bytes).addresses;
-  assert.ok(read.length > 5 && read.length < addressesMax);
-  assert.equal(read, long.slice(0, read.length));
+  const longest = Array.from({ length: addressesMax }, (_, i) => `${i}`.padEnd(262, 'x'));
+  const read = decodeHandshake(encodeHandshake({ ...good, addresses: longest }));
+  assert.equal(read.addresses, longest);
 });
 
 test('a handshake that the other side would refuse is not sent', () => {
@@ -100,13 +97,15 @@ test('a handshake that the other side would refuse is not sent', () => {
   assert.throws(() => encodeHandshake({ ...good, clusterName: 'x'.repeat(9000) }), isWireError);
 });
 
-test('more than 4 KiB are refused unread', () => {
-  const bytes = Buffer.concat([
-    Buffer.from(JSON.stringify(good)),
-    Buffer.alloc(handshakeBytesMax, 0x20),
-  ]);
-  assert.throws(() => decodeHandshake(bytes), isWireError);
-  decodeHandshake(bytes.subarray(0, handshakeBytesMax));
+test('a handshake over its limit is refused unread', () => {
+  const withGroup = (count: number) => {
+    const restored = { clusterId: good.clusterId, group: Array(count).fill('n') };
+    return unchecked({ ...good, restored });
+  };
+  // Each name takes three bytes.
+  const count = Math.floor((handshakeBytesMax - withGroup(1000).length) / 3) + 1000;
+  decodeHandshake(withGroup(count));
+  assert.throws(() => decodeHandshake(withGroup(count + 1)), isWireError);
 });
 
 test.run();

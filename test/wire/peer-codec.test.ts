@@ -1,20 +1,20 @@
 /**
- * What servers say beside Raft: round trips, hostile JSON, limits.
+ * What servers say beside Raft: round trips, hostile messages, limits.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { commandBytesMax } from '../../src/base/limits.js';
+import { Control } from '../../src/generated/quorate/peer/v1/peer.js';
+import { encode, type Writable } from '../../src/grpc/protobuf.js';
 import { addressesMax } from '../../src/wire/bytes/address-list.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import {
   controlBytesMax,
   decodeControl,
-  decodeForward,
   encodeControl,
-  encodeForward,
   peersMax,
-} from '../../src/wire/peer/peer-codec.js';
+} from '../../src/wire/peer/control-codec.js';
+import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
 import type { ControlMessage } from '../../src/wire/peer/peer-messages.js';
 import { control, forward } from './arbitraries.js';
 import { codecSuite, hex, isWireError } from './codec-suite.js';
@@ -32,10 +32,12 @@ codecSuite(test, {
   values: control,
   encode: encodeControl,
   decode: decodeControl,
+  extraByte: 8,
   canonical: false,
 });
 
-const text = (value: string) => Buffer.from(value);
+/** Encodes without the checks of a writer. */
+const unchecked = (body: Writable<Control>['body']) => encode(Control, { ref: 1, body });
 
 test('golden bytes: execute and executed', () => {
   assert.is(
@@ -64,82 +66,45 @@ test('a forwarded command over the limit is refused on both sides', () => {
   assert.throws(() => decodeForward(bytes), isWireError);
 });
 
-const hostile = [
-  '{"type":"peers","peers":[],"__proto__":{"polluted":1}}',
-  '{"__proto__":{"type":"peers","peers":[]}}',
-  '{"type":"peers","peers":[{"__proto__":{"peerId":"a","addresses":[]}}]}',
-  '{"type":"join","ref":1,"member":{"__proto__":{"polluted":1},"constructor":{"prototype":{}},' +
-    '"peerId":"p","incarnation":"0123456789abcdef","name":"n"}}',
-  '{"type":"removed","memberId":1,"index":1,"constructor":{"prototype":{"polluted":1}}}',
-  '{"type":"done","ref":1,"message":"m","toString":"x","hasOwnProperty":1}',
-];
-
-test('__proto__ and constructor as keys have no effect (CHECKS 47)', () => {
-  for (const row of hostile) {
-    let value: object = {};
-    try {
-      value = decodeControl(text(row));
-    } catch (error) {
-      assert.instance(error, WireError);
-    }
-    assert.is(Object.getPrototypeOf(value), Object.prototype);
-    assert.is((value as { polluted?: unknown }).polluted, undefined);
-    assert.is(({} as { polluted?: unknown }).polluted, undefined);
-  }
-  assert.throws(() => decodeControl(text(hostile[1] as string)), isWireError);
-  assert.throws(() => decodeControl(text(hostile[2] as string)), isWireError);
+test('groups nested 60,000 deep are rejected without a stack overflow', () => {
+  // The start and the end of a group with the field number 99.
+  const nested = Buffer.from(`${'9b06'.repeat(60_000)}${'9c06'.repeat(60_000)}`, 'hex');
+  assert.throws(() => decodeControl(nested), isWireError);
 });
 
-test('a field is looked for in the message alone, never on the prototype', () => {
-  const prototype = Object.prototype as { ref?: unknown };
-  prototype.ref = 7;
-  try {
-    assert.throws(() => decodeControl(text('{"type":"done","message":"m"}')), isWireError);
-  } finally {
-    Reflect.deleteProperty(prototype, 'ref');
-  }
+test('a field that a newer version added is skipped', () => {
+  const peers: ControlMessage = { type: 'peers', peers: [] };
+  const field99 = Buffer.from('980601', 'hex');
+  assert.equal(decodeControl(Buffer.concat([encodeControl(peers), field99])), peers);
 });
 
-test('a negative zero is a zero', () => {
-  const read = decodeControl(text('{"type":"done","ref":-0,"message":"m"}'));
-  assert.ok(read.type === 'done' && Object.is(read.ref, 0));
-});
+const incarnation = '0123456789abcdef';
+const malformed: Readonly<Record<string, Uint8Array>> = {
+  'no bytes': new Uint8Array(0),
+  'no body': unchecked(null),
+  JSON: Buffer.from('{"type":"peers","peers":[]}'),
+  'a peer without an id': unchecked({ $case: 'peers', value: { peers: [{}] } }),
+  'an address of two lines': unchecked({
+    $case: 'peers',
+    value: { peers: [{ peerId: 'p', addresses: ['a\n'] }] },
+  }),
+  'member 0': unchecked({ $case: 'removed', value: { memberId: 0, index: 1 } }),
+  'member 2^53': unchecked({ $case: 'removed', value: { memberId: 2 ** 53, index: 1 } }),
+  'a join without a server': unchecked({ $case: 'join', value: { machineVersion: 1 } }),
+  'an incarnation that is not hexadecimal': unchecked({
+    $case: 'join',
+    value: { member: { peerId: 'p', incarnation: 'XYZ', name: 'n' }, machineVersion: 1 },
+  }),
+  'an unknown error': unchecked({ $case: 'refused', value: { error: { code: 'toString' } } }),
+  'a text that is not UTF-8': Buffer.from('8201050a03eda080', 'hex'),
+  'an admission without a log': unchecked({
+    $case: 'joined',
+    value: { clusterId: incarnation, memberId: 1, base: '{}' },
+  }),
+};
 
-test('JSON nested 100,000 deep is refused without a stack overflow (CHECKS 47)', () => {
-  const nested = `${'['.repeat(100_000)}${']'.repeat(100_000)}`;
-  assert.throws(() => decodeControl(text(nested)), isWireError);
-  assert.equal(decodeControl(text(`{"type":"peers","x":${nested},"peers":[]}`)), {
-    type: 'peers',
-    peers: [],
-  });
-});
-
-const malformed = [
-  '',
-  'null',
-  '[]',
-  '"peers"',
-  '{}',
-  '{"type":"unknown"}',
-  '{"type":["peers"],"peers":[]}',
-  '{"type":"peers","peers":{}}',
-  '{"type":"peers","peers":[null]}',
-  '{"type":"peers","peers":[{"peerId":"","addresses":[]}]}',
-  '{"type":"peers","peers":[{"peerId":"p","addresses":["a\\n"]}]}',
-  '{"type":"removed","memberId":0,"index":1}',
-  '{"type":"removed","memberId":1.5,"index":1}',
-  '{"type":"removed","memberId":9007199254740992,"index":1}',
-  '{"type":"removed","memberId":"1","index":1}',
-  '{"type":"removed","memberId":1e400,"index":1}',
-  '{"type":"join","ref":1,"member":{"peerId":"p","incarnation":"XYZ","name":"n"}}',
-  '{"type":"join","ref":-1,"member":{"peerId":"p","incarnation":"0123456789abcdef","name":"n"}}',
-  '{"type":"refused","ref":1,"error":{"code":"toString","message":"m"}}',
-  '{"type":"refused","ref":1,"error":{"code":"TIMEOUT","message":"\\ud800"}}',
-  '{"type":"joined","ref":1,"clusterId":"0123456789abcdef","memberId":1,"lastIndex":1,"peers":[]}',
-];
-
-for (const row of malformed) {
-  test(`refused: ${row}`, () => assert.throws(() => decodeControl(text(row)), isWireError));
+for (const [name, bytes] of Object.entries(malformed)) {
+  test(`rejected: ${name}`, () => assert.throws(() => decodeControl(bytes), isWireError));
 }
 
 test('a list of too many peers is cut when written and refused when read', () => {
@@ -149,7 +114,10 @@ test('a list of too many peers is cut when written and refused when read', () =>
   const read = decodeControl(encodeControl({ type: 'peers', peers }));
   assert.ok(read.type === 'peers' && read.peers.length === peersMax);
   assert.ok(read.type === 'peers' && read.peers[0]?.addresses.length === addressesMax);
-  const bytes = text(JSON.stringify({ type: 'peers', peers }));
+  const bytes = unchecked({
+    $case: 'peers',
+    value: { peers: peers.map(({ peerId }) => ({ peerId })) },
+  });
   assert.throws(() => decodeControl(bytes), isWireError);
 });
 

@@ -163,7 +163,7 @@ export class Consumer {
   acknowledge(seq: number, ops: readonly Op[]): Promise<void> {
     if (ops.length === 0) return this.#report(this.#results.acknowledged, seq);
     const { stream, group } = this.#settings;
-    const value = { stream, group, lease: this.#deps.lease.id, seqs: [seq] };
+    const value = { stream, group, lease: `${this.#deps.lease.id}`, seqs: [seq] };
     return this.#deps.write([{ op: { $case: 'acknowledge', value } }, ...ops]).then(() => {});
   }
 
@@ -288,7 +288,7 @@ export class Consumer {
   async #exchange(results: Results, limit: number): Promise<Delivered | null> {
     const { stream, group, deleteAcknowledged: trims } = this.#settings;
     const { acknowledged, returned, retries } = results;
-    const asked = { stream, group, lease: this.#deps.lease.id, createAt: null, trims, limit };
+    const asked = { stream, group, lease: `${this.#deps.lease.id}`, createAt: null, trims, limit };
     try {
       const delivered = await this.#deps.consume({ ...asked, acknowledged, returned, retries });
       results.resolve();

@@ -67,7 +67,7 @@ export abstract class GroupCalls extends LockCalls {
         const create = {
           stream: settings.stream,
           group: settings.group,
-          lease: lease.id,
+          lease: `${lease.id}`,
           createAt,
         };
         if (createAt !== null) await deps.consume(create);

@@ -22,7 +22,7 @@ import {
   whileServing,
   writing,
 } from './calls.js';
-import { defaultStream } from './operations.js';
+import { consumerOf, defaultStream } from './operations.js';
 import { toReadStream } from './stream-methods.js';
 
 /** No more records are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
@@ -50,7 +50,7 @@ export function groupMethods(backend: Backend) {
     }),
 
     consume: writing({
-      order: (request) => ({ op: 'consume', ...request }),
+      order: (request) => ({ op: 'consume', ...request, lease: consumerOf(request.lease) }),
       response: (reply) => expect(reply, 'delivered'),
     }),
 
@@ -81,11 +81,12 @@ export function groupMethods(backend: Backend) {
 }
 
 function consume(
-  { stream, group, lease }: Pick<Consume, 'stream' | 'group' | 'lease'>,
+  { stream, group, lease }: Pick<v1.ConsumeRequest, 'stream' | 'group' | 'lease'>,
   what: Partial<Omit<Consume, 'op' | 'tag'>>,
 ): Order {
   const nothing = { acknowledged: [], returned: [], retries: [], trims: false, limit: 0 };
-  return { op: 'consume', stream, group, lease, createAt: null, ...nothing, ...what };
+  const consumer = { stream, group, lease: consumerOf(lease) };
+  return { op: 'consume', ...consumer, createAt: null, ...nothing, ...what };
 }
 
 /** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back. */

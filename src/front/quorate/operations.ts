@@ -132,7 +132,7 @@ export class Operations {
     if (op.$case !== 'acknowledge') return this[op.$case](op.value as never);
     const { stream, group, lease, seqs } = op.value;
     if (seqs.length !== 1) throw badRequest('an operation acknowledges exactly one record');
-    return { op: 'acknowledge', stream, group, lease, seq: seqs[0] as number };
+    return { op: 'acknowledge', stream, group, lease: consumerOf(lease), seq: seqs[0] as number };
   }
 
   #limited(bytes: Uint8Array): Uint8Array {
@@ -199,4 +199,11 @@ function opResult(result: KeyResult): Writable<v1.OpResult['result']> {
     default:
       return unreachable(result);
   }
+}
+
+/** The lease of a consumer. @throws GrpcFailure for some ids that only a client can choose */
+export function consumerOf(lease: string): number {
+  const id = leaseIdOf64(lease);
+  if (typeof id === 'number' && id >= 0) return id;
+  throw badRequest('a consumer needs a lease whose id the cluster has chosen');
 }

@@ -5,7 +5,7 @@
  */
 
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
-import { JsonFields } from '../../wire/bytes/json-fields.js';
+import { type Schema, validated } from '../../wire/bytes/schemas.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { readWhole, writeWhole } from '../segments/segment-files.js';
 import type { Checksum, Disk, DiskError, Done } from './disk.js';
@@ -22,13 +22,13 @@ export type CheckedDone<T> = (error: DiskError | null, value: T | null) => void;
 
 /**
  * Reads a file written by `writeChecked`.
- * Errors: DAMAGED, also where `parse` throws a WireError; NEWER_FORMAT, or the disk's own.
+ * Errors: DAMAGED, also if it does not match the schema; NEWER_FORMAT, or the disk's own.
  */
 export function readChecked<T>(
   folder: CheckedFolder,
   name: string,
   format: number,
-  parse: (fields: JsonFields) => T,
+  schema: Schema<T>,
   done: CheckedDone<T>,
 ): void {
   const path = `${folder.directory}/${name}`;
@@ -44,7 +44,7 @@ export function readChecked<T>(
     }
     let value: T;
     try {
-      value = parse(new JsonFields(fields, name));
+      value = validated(schema, fields, name);
     } catch (fault) {
       if (!(fault instanceof WireError)) throw fault;
       return damaged(fault.message);
@@ -58,8 +58,8 @@ export function readChecked<T>(
  * renaming the file and syncing the folder, the name is only in the cache. A later power cut would
  * undo the rename, although this server has acted on the file since.
  */
-export const readSettled: typeof readChecked = (folder, name, format, parse, done) => {
-  readChecked(folder, name, format, parse, (error, value) => {
+export const readSettled: typeof readChecked = (folder, name, format, schema, done) => {
+  readChecked(folder, name, format, schema, (error, value) => {
     if (value === null) return done(error, null);
     folder.disk.syncDirectory(folder.directory, (failed) => {
       done(failed, failed === null ? value : null);

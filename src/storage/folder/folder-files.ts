@@ -13,16 +13,16 @@
  *    search. They are only used for dialing. The transport verifies who answers.
  */
 
+import * as v from 'valibot';
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import { fromHex, toHex } from '../../base/hex.js';
 import type { Log } from '../../base/log.js';
 import type { MemberId, Membership } from '../../raft/types.js';
 import { withAddressList } from '../../wire/bytes/address-list.js';
-import type { JsonFields } from '../../wire/bytes/json-fields.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
-import { signedBootstrapFrom } from '../../wire/peer/bootstrap-codec.js';
+import { counter, hex, line, list, type Schema } from '../../wire/bytes/schemas.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
+import { signedBootstrap } from '../../wire/peer/rare-messages.js';
 import {
   type CheckedDone,
   type CheckedFolder,
@@ -76,18 +76,40 @@ const identityFormat = 5;
 const textBytesMax = 4096;
 const peersMax = 1024;
 
+const text = line(textBytesMax);
+const texts = list(text, peersMax);
+
+const identityFile: Schema<Identity & { readonly format: number }> = v.object({
+  format: counter,
+  privateKey: v.pipe(hex(2, textBytesMax), v.regex(/^(..)+$/), v.transform(fromHex)),
+  incarnation: text,
+  membership: v.nullable(
+    v.object({ clusterName: text, clusterId: text, memberId: counter, joinIndex: counter }),
+  ),
+  // `log` is a name, never a path out of the folder.
+  former: v.exactOptional(
+    v.object({ clusterId: text, memberId: counter, log: v.pipe(text, v.excludes('/')) }),
+  ),
+  fault: v.exactOptional(text),
+  restored: v.exactOptional(
+    v.object({ clusterName: text, index: counter, peers: texts, group: texts }),
+  ),
+});
+
+const addressBook = v.pipe(
+  v.object({ peers: list(v.object({ peerId: text, addresses: texts }), peersMax) }),
+  v.transform(({ peers }) => peers),
+);
+
 /**
  * Reads the identity; null when the folder has none yet.
  * Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, or the disk's own.
  */
 export function loadIdentity(folder: CheckedFolder, done: CheckedDone<Identity>): void {
-  let isOld = false;
-  const parse = (fields: JsonFields): Identity => {
-    isOld = fields.counter('format') < identityFormat;
-    return identityFrom(fields);
-  };
-  readSettled(folder, identityName, identityFormat, parse, (error, identity) => {
-    if (!isOld) return done(error, identity);
+  readSettled(folder, identityName, identityFormat, identityFile, (error, file) => {
+    if (file === null) return done(error, null);
+    const { format: version, ...identity } = file;
+    if (version === identityFormat) return done(null, identity);
     const message =
       `${folder.directory} was written by an older version, and was not changed: use that ` +
       'version, or start with an empty data directory';
@@ -106,7 +128,7 @@ export function saveIdentity(folder: CheckedFolder, identity: Identity, done: Do
  * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
  */
 export function loadBootstrap(folder: CheckedFolder, done: CheckedDone<SignedBootstrap>): void {
-  readSettled(folder, bootstrapName, format, signedBootstrapFrom, done);
+  readSettled(folder, bootstrapName, format, signedBootstrap, done);
 }
 
 /** Writes what was signed; on disk when done. */
@@ -133,7 +155,7 @@ export function checkAddressBook(
   folder: CheckedFolder,
   done: CheckedDone<readonly PeerAddresses[]>,
 ): void {
-  readChecked(folder, peersName, format, peersFrom, done);
+  readChecked(folder, peersName, format, addressBook, done);
 }
 
 /** Replaces the addresses of peers. */
@@ -144,50 +166,4 @@ export function saveAddressBook(
 ): void {
   const kept = peers.slice(0, peersMax).map(withAddressList);
   writeChecked(folder, peersName, { format, peers: kept }, done);
-}
-
-function identityFrom(fields: JsonFields): Identity {
-  const privateKey = fields.hex('privateKey', 2, textBytesMax);
-  if (privateKey.length % 2 !== 0) throw new WireError('the private key ends within a byte');
-  const membership = fields.objectOrNull('membership');
-  return {
-    privateKey: fromHex(privateKey),
-    incarnation: fields.line('incarnation', textBytesMax),
-    membership: membership === null ? null : membershipFrom(membership),
-    ...(fields.has('former') && { former: formerFrom(fields.object('former')) }),
-    ...(fields.has('fault') && { fault: fields.line('fault', textBytesMax) }),
-    ...(fields.has('restored') && { restored: restoredFrom(fields.object('restored')) }),
-  };
-}
-
-function restoredFrom(fields: JsonFields): Restored {
-  return {
-    clusterName: fields.line('clusterName', textBytesMax),
-    index: fields.counter('index'),
-    peers: fields.lines('peers', peersMax, textBytesMax),
-    group: fields.lines('group', peersMax, textBytesMax),
-  };
-}
-
-function membershipFrom(fields: JsonFields): Membership {
-  return {
-    clusterName: fields.line('clusterName', textBytesMax),
-    clusterId: fields.line('clusterId', textBytesMax),
-    memberId: fields.counter('memberId'),
-    joinIndex: fields.counter('joinIndex'),
-  };
-}
-
-function formerFrom(fields: JsonFields): Former {
-  const log = fields.line('log', textBytesMax);
-  if (log.includes('/')) throw new WireError('a name, never a path out of the folder');
-  const clusterId = fields.line('clusterId', textBytesMax);
-  return { clusterId, memberId: fields.counter('memberId'), log };
-}
-
-function peersFrom(fields: JsonFields): readonly PeerAddresses[] {
-  return fields.objects('peers', peersMax).map((peer) => ({
-    peerId: peer.line('peerId', textBytesMax),
-    addresses: peer.lines('addresses', peersMax, textBytesMax),
-  }));
 }

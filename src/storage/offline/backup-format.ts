@@ -11,11 +11,13 @@
  *     end       the last frame: entries u64 · SHA-256 of the file up to this frame's head
  */
 
+import * as v from 'valibot';
 import { frameBytesMax } from '../../base/limits.js';
+import { utf8Bytes } from '../../base/utf8.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { ByteReader } from '../../wire/bytes/byte-reader.js';
 import { ByteWriter } from '../../wire/bytes/byte-writer.js';
-import { decodeJson, encodeJson } from '../../wire/bytes/json-fields.js';
+import { counter, label, parseJson, withinSize } from '../../wire/bytes/schemas.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
 import { type FramedFile, frameHeadBytes, frameTailBytes } from '../snapshots/snapshot-format.js';
@@ -43,8 +45,17 @@ export const backupEndBytes = frameHeadBytes + 8 + hashBytes + frameTailBytes;
 
 /** Maximum length of the description, bytes. */
 const aboutBytesMax = 64 * 1024;
-const textBytesMax = 4096;
-const idBytesMax = 128;
+
+const [text, id] = [label(4096), label(128)];
+const aboutSchema = v.object({
+  cluster: text,
+  clusterId: id,
+  index: counter,
+  term: counter,
+  time: id,
+  server: text,
+  version: id,
+});
 
 /** The description at the beginning of a backup. */
 export interface BackupAbout {
@@ -70,21 +81,12 @@ export interface BackupEntries {
 
 /** Encodes the payload of the first frame. @throws WireError when it is too long. */
 export function encodeAbout(about: BackupAbout): Uint8Array {
-  return encodeJson(about, aboutBytesMax, 'what a backup reports about itself');
+  return withinSize(utf8Bytes(JSON.stringify(about)), aboutBytesMax, 'description');
 }
 
 /** Decodes the payload of the first frame. @throws WireError when fields are missing. */
 export function decodeAbout(payload: Uint8Array): BackupAbout {
-  const fields = decodeJson(payload, aboutBytesMax, 'what a backup reports about itself');
-  return {
-    cluster: fields.label('cluster', textBytesMax),
-    clusterId: fields.label('clusterId', idBytesMax),
-    index: fields.counter('index'),
-    term: fields.counter('term'),
-    time: fields.label('time', idBytesMax),
-    server: fields.label('server', textBytesMax),
-    version: fields.label('version', idBytesMax),
-  };
+  return parseJson(aboutSchema, withinSize(payload, aboutBytesMax, 'description'), 'description');
 }
 
 /** Encodes the payload of a frame of entries. */

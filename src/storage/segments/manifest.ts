@@ -9,10 +9,10 @@
  * manifest is valid (docs/storage.md).
  */
 
+import * as v from 'valibot';
 import type { HardState, LogBase } from '../../raft/types.js';
-import type { JsonFields } from '../../wire/bytes/json-fields.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
-import { logBaseFrom } from '../../wire/log/configuration-codec.js';
+import { counter, list, positive, type Schema } from '../../wire/bytes/schemas.js';
+import { logBase } from '../../wire/log/configuration-codec.js';
 import {
   type CheckedDone,
   type CheckedFolder,
@@ -88,12 +88,12 @@ export function firstManifest(origin: LogBase): Manifest {
  */
 export function loadManifest(folder: CheckedFolder, done: CheckedDone<Manifest>): void {
   // Files that it no longer names are deleted next, so its name must be on disk.
-  readSettled(folder, manifestName, format, manifestFrom, advised(done));
+  readSettled(folder, manifestName, format, manifestFile, advised(done));
 }
 
 /** Like `loadManifest`, but changes nothing on disk. */
 export function readManifest(folder: CheckedFolder, done: CheckedDone<Manifest>): void {
-  readChecked(folder, manifestName, format, manifestFrom, advised(done));
+  readChecked(folder, manifestName, format, manifestFile, advised(done));
 }
 
 function advised(done: CheckedDone<Manifest>): CheckedDone<Manifest> {
@@ -136,42 +136,38 @@ export function foreignSegments(names: readonly string[], manifest: Manifest | n
   return ids.filter((id) => isForeign(id) && !archived.has(id));
 }
 
-/** @throws WireError when fields are missing, or contradict each other. */
-function manifestFrom(fields: JsonFields): Manifest {
-  const manifest: Manifest = {
-    origin: logBaseFrom(fields.raw('origin')),
-    base: logBaseFrom(fields.raw('base')),
-    firstSegment: fields.counter('firstSegment', 1),
-    archive: rangesFrom(fields),
-    begins: beginningFrom(fields.objectOrNull('begins')),
-  };
-  const last = manifest.archive.at(-1)?.last ?? 0;
-  if (last > manifest.base.index) throw new WireError('the archive reaches beyond the base');
-  return manifest;
-}
+/** The schema of the field `archive`. */
+export const archivedSegments: Schema<readonly ArchivedSegment[]> = v.pipe(
+  list(
+    v.object({
+      segmentId: positive,
+      first: positive,
+      last: positive,
+      recordBytes: v.exactOptional(positive),
+    }),
+    archivedRangesMax,
+  ),
+  v.check(
+    (all) => all.every(({ first, last }, at) => first > (all[at - 1]?.last ?? 0) && last >= first),
+    'has ranges that do not ascend',
+  ),
+);
 
-/** Decodes the field `archive`. @throws WireError when its ranges do not ascend. */
-export function rangesFrom(fields: JsonFields): readonly ArchivedSegment[] {
-  const ranges = fields.objects('archive', archivedRangesMax).map((row) => {
-    return {
-      segmentId: row.counter('segmentId', 1),
-      first: row.counter('first', 1),
-      last: row.counter('last', 1),
-      ...(row.has('recordBytes') ? { recordBytes: row.counter('recordBytes', 1) } : {}),
-    };
-  });
-  let before = 0;
-  for (const { first, last } of ranges) {
-    if (first <= before || last < first) {
-      throw new WireError(`archived entries ${first} … ${last} behind ${before}`);
-    }
-    before = last;
-  }
-  return ranges;
-}
-
-function beginningFrom(fields: JsonFields | null): LogBeginning | null {
-  if (fields === null) return null;
-  const hardState = { term: fields.counter('term'), vote: fields.counter('vote') };
-  return { hardState, sequence: fields.counter('sequence', 1) };
-}
+const manifestFile: Schema<Manifest> = v.pipe(
+  v.object({
+    origin: logBase,
+    base: logBase,
+    firstSegment: positive,
+    archive: archivedSegments,
+    begins: v.nullable(v.object({ term: counter, vote: counter, sequence: positive })),
+  }),
+  v.check(
+    ({ archive, base }) => (archive.at(-1)?.last ?? 0) <= base.index,
+    'has an archive that reaches beyond the base',
+  ),
+  v.transform(({ begins, ...rest }) => {
+    if (begins === null) return { ...rest, begins };
+    const { sequence, ...hardState } = begins;
+    return { ...rest, begins: { hardState, sequence } };
+  }),
+);

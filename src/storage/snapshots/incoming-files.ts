@@ -7,10 +7,11 @@
  * its last whole frame or batch. Nothing is trusted before `complete` has verified it.
  */
 
+import * as v from 'valibot';
 import { frameBytesMax } from '../../base/limits.js';
 import type { Entry, Index } from '../../raft/types.js';
-import type { JsonFields } from '../../wire/bytes/json-fields.js';
-import { logBaseFrom } from '../../wire/log/configuration-codec.js';
+import { counter, label, type Schema } from '../../wire/bytes/schemas.js';
+import { logBase } from '../../wire/log/configuration-codec.js';
 import {
   type CheckedDone,
   type CheckedFolder,
@@ -28,11 +29,11 @@ import {
 } from '../disk/disk.js';
 import type { LogOwner } from '../log/log-walk.js';
 import {
+  archivedSegments,
   foreignSegments,
   foreignSegmentsFrom,
   isForeign,
   loadManifest,
-  rangesFrom,
 } from '../segments/manifest.js';
 import { readWhole, segmentPath } from '../segments/segment-files.js';
 import { decodeSegmentHeader } from '../segments/segment-header.js';
@@ -131,7 +132,7 @@ export interface IncomingState {
 /** Reads the state. Null when there is none or it is unusable; then everything is sent again. */
 export function loadIncoming(folder: CheckedFolder, done: CheckedDone<IncomingState>): void {
   const place = { ...folder, directory: `${folder.directory}/${incomingFolder}` };
-  readChecked(place, fileName, format, stateFrom, (error, state) => {
+  readChecked(place, fileName, format, stateFile, (error, state) => {
     const isUseless = error?.code === 'DAMAGED' || error?.code === 'NEWER_FORMAT';
     done(isUseless ? null : error, state);
   });
@@ -144,22 +145,21 @@ function saveIncoming(folder: CheckedFolder, state: IncomingState, done: Done): 
   writeChecked(place, fileName, { format, ...header, ...rest, archive: state.archive }, done);
 }
 
-/** @throws WireError when fields are missing. */
-function stateFrom(fields: JsonFields): IncomingState {
-  const header = {
-    clusterId: fields.label('clusterId', clusterIdBytesMax),
-    base: logBaseFrom(fields.raw('base')),
-    timeMillis: fields.counter('timeMillis'),
-    version: fields.counter('version'),
-  };
-  const offer = {
-    header,
-    id: fields.counter('id'),
-    estimatedBytes: fields.counter('estimatedBytes'),
-    committed: fields.counter('committed'),
-  };
-  return { offer, archive: fields.raw('archive') === null ? null : rangesFrom(fields) };
-}
+const stateFile: Schema<IncomingState> = v.pipe(
+  v.object({
+    clusterId: label(clusterIdBytesMax),
+    base: logBase,
+    timeMillis: counter,
+    version: counter,
+    id: counter,
+    estimatedBytes: counter,
+    committed: counter,
+    archive: v.nullable(archivedSegments),
+  }),
+  v.transform(({ archive, id, estimatedBytes, committed, ...header }) => {
+    return { offer: { header, id, estimatedBytes, committed }, archive };
+  }),
+);
 
 /** Longest single write of received data, bytes: one frame, plus headers for its entries. */
 const writeBytesMax = 2 * frameBytesMax;

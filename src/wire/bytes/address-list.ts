@@ -4,9 +4,6 @@
  * with the best addresses first.
  */
 
-import { encodeJson, type JsonFields } from './json-fields.js';
-import { WireError } from './wire-error.js';
-
 /** Most addresses of one server, wherever they are sent or stored. */
 export const addressesMax = 10;
 
@@ -26,26 +23,4 @@ export function addressList(addresses: readonly string[]): readonly string[] {
 /** A copy of the value, with a list that may be sent. */
 export function withAddressList<T extends Addressed>(value: T): T {
   return { ...value, addresses: addressList(value.addresses) };
-}
-
-/** Reads the field `addresses`. @throws WireError when it is malformed or too long. */
-export function readAddressList(fields: JsonFields): readonly string[] {
-  return fields.lines('addresses', addressesMax, addressBytesMax);
-}
-
-/**
- * Writes a value as JSON. Leaves out addresses that do not fit, the last ones first.
- * @throws WireError when it is too large without any.
- */
-export function encodeAddressed<T extends Addressed>(
-  value: T,
-  bytesMax: number,
-  name: string,
-): Uint8Array {
-  const addresses = [...addressList(value.addresses)];
-  for (;;) {
-    const bytes = encodeJson({ ...value, addresses }, Number.MAX_SAFE_INTEGER, name);
-    if (bytes.length <= bytesMax) return bytes;
-    if (addresses.pop() === undefined) throw new WireError(`${name} is too large to send`);
-  }
 }

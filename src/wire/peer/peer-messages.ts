@@ -1,7 +1,7 @@
 /**
  * The messages between servers other than Raft's: requests passed to the leader (channel
  * `forward`), and joins, removals and addresses (channel `control`). They are plain data;
- * peer-codec.ts encodes them.
+ * forward-codec.ts and control-codec.ts encode them.
  */
 
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';

@@ -1,25 +1,33 @@
 /**
- * Encodes signed records. The signed payload is JSON, so that older servers can read the records of
- * newer ones, and ignore what they do not know. Payloads are passed on unchanged: only the author
+ * Encodes signed records. The signed payload is protobuf, so that older servers can read the records
+ * of newer ones, and ignore what they do not know. Payloads are passed on unchanged: only the author
  * writes one. `decodeRecord` checks the limits of every field. The caller has to check the
  * signature.
  */
 
+import * as v from 'valibot';
+import * as proto from '../../generated/quorate/peer/v1/peer.js';
 import {
   diskFitnesses,
   localHealthMax,
   type MemberRecord,
   type SignedRecord,
-  type Standbys,
-  type StateHash,
   standbysMax,
 } from '../../membership/gossip/table.js';
-import { encodeAddressed, readAddressList } from '../bytes/address-list.js';
+import { withAddressList } from '../bytes/address-list.js';
 import { ByteReader } from '../bytes/byte-reader.js';
 import { ByteWriter } from '../bytes/byte-writer.js';
-import { decodeJson, type JsonFields } from '../bytes/json-fields.js';
-import { hexIdDigits, nameBytesMax, peerIdBytesMax, zoneBytesMax } from '../bytes/text-limits.js';
-import { WireError } from '../bytes/wire-error.js';
+import { counter, hex, line, list, positive, type Schema, validated } from '../bytes/schemas.js';
+import { zoneBytesMax } from '../bytes/text-limits.js';
+import {
+  addresses,
+  decodeRare,
+  encodeRare,
+  hexId,
+  name,
+  peerId,
+  version,
+} from './rare-messages.js';
 
 /** Largest payload, bytes. */
 export const recordBytesMax = 4096;
@@ -27,7 +35,6 @@ export const recordBytesMax = 4096;
 /** Largest signature, bytes: Ed25519 has 64. */
 const signatureBytesMax = 128;
 
-const versionBytesMax = 64;
 /** Hexadecimal digits of a state's hash. */
 const hashDigits = 32;
 
@@ -43,55 +50,46 @@ const writer = new ByteWriter(8192);
 
 /**
  * Records that were read recently, each at a place that depends on its signature. Every record
- * comes over several links, and comparing its bytes costs a twentieth of parsing its JSON.
+ * comes over several links, and comparing its bytes costs far less than decoding it.
  */
 const readLately: (SignedRecord | null)[] = Array.from({ length: 64 }, () => null);
 
-/** Writes the payload, which is then signed. @throws WireError when a field other than the
- * addresses is outside its limits. */
+const message = { type: proto.MemberRecord, name: 'record', bytesMax: recordBytesMax };
+
+const cappedAt = (max: number) => v.pipe(counter, v.toMaxValue(max));
+
+const schema: Schema<MemberRecord> = v.object({
+  peerId,
+  incarnation: hexId,
+  sequence: v.pipe(positive, v.maxValue(sequenceMax, 'is beyond all clocks')),
+  clusterName: name,
+  clusterId: v.nullish(hexId, null),
+  memberId: v.nullish(positive, null),
+  name,
+  version,
+  machineVersion: positive,
+  addresses,
+  zone: v.nullish(line(zoneBytesMax), null),
+  loopDelayMillis: cappedAt(loopDelayMillisMax),
+  localHealth: cappedAt(localHealthMax),
+  disk: v.picklist(diskFitnesses),
+  diskPercent: v.exactOptional(counter),
+  standbys: v.nullish(v.object({ term: positive, ids: list(positive, standbysMax) }), null),
+  stateHash: v.nullish(v.object({ index: counter, hash: hex(hashDigits, hashDigits) }), null),
+  backupAt: v.exactOptional(counter),
+  leaving: v.boolean(),
+});
+
+/** Writes the payload, which is then signed. @throws WireError if a peer would reject it */
 export function encodeRecord(record: MemberRecord): Uint8Array {
-  const payload = encodeAddressed(record, recordBytesMax, 'a record');
-  // Checked by reading it, so that an invalid field fails here and not at the peer.
+  const payload = encodeRare(message, withAddressList(record));
   decodeRecord(payload);
   return payload;
 }
 
-/** Reads a payload. @throws WireError when it is malformed or has a field out of bounds. */
+/** Reads a payload. @throws WireError if it is malformed or exceeds a limit */
 export function decodeRecord(payload: Uint8Array): MemberRecord {
-  const fields = decodeJson(payload, recordBytesMax, 'record');
-  const sequence = fields.counter('sequence', 1);
-  if (sequence > sequenceMax) throw new WireError('record.sequence is beyond all clocks');
-  return {
-    peerId: fields.label('peerId', peerIdBytesMax),
-    incarnation: fields.hex('incarnation', hexIdDigits.min, hexIdDigits.max),
-    sequence,
-    clusterName: fields.label('clusterName', nameBytesMax),
-    clusterId: fields.hexOrNull('clusterId', hexIdDigits.min, hexIdDigits.max),
-    memberId: fields.counterOrNull('memberId', 1),
-    name: fields.label('name', nameBytesMax),
-    version: fields.label('version', versionBytesMax),
-    machineVersion: fields.has('machineVersion') ? fields.counter('machineVersion', 1) : 1,
-    addresses: readAddressList(fields),
-    zone: fields.lineOrNull('zone', zoneBytesMax),
-    loopDelayMillis: Math.min(fields.counter('loopDelayMillis'), loopDelayMillisMax),
-    localHealth: Math.min(fields.counter('localHealth'), localHealthMax),
-    disk: fields.oneOf('disk', diskFitnesses),
-    ...(fields.has('diskPercent') ? { diskPercent: fields.counter('diskPercent') } : {}),
-    standbys: fields.has('standbys') ? standbysFrom(fields.objectOrNull('standbys')) : null,
-    stateHash: fields.has('stateHash') ? stateHashFrom(fields.objectOrNull('stateHash')) : null,
-    ...(fields.has('backupAt') ? { backupAt: fields.counter('backupAt') } : {}),
-    leaving: fields.flag('leaving'),
-  };
-}
-
-function standbysFrom(fields: JsonFields | null): Standbys | null {
-  if (fields === null) return null;
-  return { term: fields.counter('term', 1), ids: fields.counters('ids', standbysMax, 1) };
-}
-
-function stateHashFrom(fields: JsonFields | null): StateHash | null {
-  if (fields === null) return null;
-  return { index: fields.counter('index'), hash: fields.hex('hash', hashDigits, hashDigits) };
+  return validated(schema, decodeRare(message, payload), message.name);
 }
 
 /** The bytes that a signature of `payload` covers. */

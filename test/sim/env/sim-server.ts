@@ -31,7 +31,7 @@ import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.j
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
 import type { Channel } from '../../../src/transport/api/transport.js';
-import { decodeControl } from '../../../src/wire/peer/peer-codec.js';
+import { decodeControl } from '../../../src/wire/peer/control-codec.js';
 import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
 import { ApiFront } from '../../front/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
