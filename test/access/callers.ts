@@ -5,58 +5,57 @@
 
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
+import { bytesOf } from '../../src/front/grpc/json-messages.js';
+import { descriptors } from '../../src/grpc/descriptors.js';
 import type { Method } from '../../src/grpc/methods.js';
-import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
-import { decodeReply, encodeRequest } from '../../src/wire/client/client-codec.js';
-import type { ClientReply, ClientRequest } from '../../src/wire/client/client-messages.js';
-import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import type { EtcdClient } from '../etcd/etcd-client.js';
+import { BatchLine, call as batched } from '../front/batch-line.js';
 import type { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
 
 /** The errors of all interfaces for a missing login or permission. */
 const denial =
-  /UNAUTHENTICATED|LOGIN_EXPIRED|PERMISSION_DENIED|can send this|cannot send this|user name is empty|invalid auth token|permission denied/;
+  /UNAUTHENTICATED|LOGIN_EXPIRED|PERMISSION_DENIED|user name is empty|invalid auth token|permission denied/;
 
-/** A stream of the native protocol, without the secret. It is closed at the end of a block. */
-export async function nativeStream(address: string, token: string | undefined) {
-  const dialer = createClientDialer({}, { clock: nodeClock });
-  const stream = await dialer.dial(address, AbortSignal.timeout(60_000));
-  const waiting = new Map<number, (reply: ClientReply) => void>();
-  stream.onFrames((frames) => {
-    for (const reply of frames.map(decodeReply)) waiting.get(reply.id)?.(reply);
+/** JSON with bytes as base64. */
+export function jsonOf(request: object): string {
+  return JSON.stringify(request, function (this: Record<string, unknown>, name, part: unknown) {
+    const given = this[name];
+    return given instanceof Uint8Array ? Buffer.from(given).toString('base64') : part;
   });
-  const closed = new Promise<string>((resolve) => stream.onClose(resolve));
-  const post = (request: ClientRequest): void => void stream.send([encodeRequest(request)]);
-  if (token !== undefined) post({ type: 'login', id: 0, login: { token } });
-  const ask = (request: object): Promise<ClientReply> =>
-    new Promise((resolve, reject) => {
-      const id = waiting.size + 1;
-      waiting.set(id, resolve);
-      void closed.then((reason) => reject(new Error(reason)));
-      post({ ...request, id } as ClientRequest);
-    });
-  /** @returns the reply of the machine, or that of the server if it has refused the command */
-  const execute = async (command: Command): Promise<Reply | ClientReply> => {
-    const reply = await ask({ type: 'command', command: encodeCommand(command) });
-    return reply.type === 'commandReply' ? reply.reply : reply;
-  };
-  return { post, ask, execute, closed, [Symbol.asyncDispose]: () => dialer.stop() };
 }
 
-/** @param request a request without its id, or a command without its tag */
-export async function callNative(address: string, token: string | undefined, request: object) {
-  await using stream = await nativeStream(address, token);
-  let reply: object;
-  if ('op' in request && typeof request.op === 'string') {
-    const opened = await stream.execute({ op: 'registerSession' });
-    const session = 'session' in opened ? opened.session : 1;
-    const tag = { session, sequence: 1, acknowledgedBelow: 1 };
-    reply = await stream.execute({ ...request, tag, session } as unknown as Command);
-  } else reply = await stream.ask(request);
-  return !denial.test(JSON.stringify(reply, (_, part) => (typeof part === 'bigint' ? 0 : part)));
+/** Encodes a request of `quorate.v1` that has the form of its JSON. */
+export function requestBytes(name: string, request: object): Uint8Array {
+  const all = descriptors().getService('quorate.v1.Quorate')?.methods;
+  const type = all?.find((method) => method.name === name)?.input;
+  return bytesOf(type as never, JSON.parse(jsonOf(request)), { bytesAs: 'base64', isStrict: true });
+}
+
+/** A batch of a client without the secret. It is closed at the end of a block. */
+export async function openBatch(address: string, token: string | undefined) {
+  const dialer = createClientDialer({}, { clock: nodeClock });
+  const line = new BatchLine(await dialer.dial(address, AbortSignal.timeout(60_000)));
+  if (token !== undefined) line.post({ login: { $case: 'token', value: token } });
+  return Object.assign(line, { [Symbol.asyncDispose]: () => dialer.stop() });
+}
+
+/** A call in a batch. @param inSession a client that may not open one guesses its number */
+export async function callBatch(
+  address: string,
+  token: string | undefined,
+  one: { readonly method: string; readonly request: Uint8Array },
+  inSession = false,
+) {
+  await using line = await openBatch(address, token);
+  const opened = inSession ? await line.ask(batched(0, 'openSession')) : null;
+  const session = opened === null ? 0 : (opened.response?.session ?? 1);
+  const tag = { session, sequence: 1, acknowledgedBelow: 1 };
+  const { id, error } = await line.ask({ ...one, ...tag, credit: 1 });
+  line.say({ id, cancel: true });
+  return !denial.test(error?.code ?? '');
 }
 
 /** @param path such as `etcdserverpb.KV/Put` */
@@ -82,12 +81,10 @@ export async function callGrpc(
 
 /** A request by HTTP. @param body undefined: it is a GET */
 export async function callHttp(url: string, authorization: string | undefined, body?: object) {
-  const toJson = (_: string, part: unknown) =>
-    part instanceof Uint8Array ? Buffer.from(part).toString('base64') : part;
   const headers = { 'content-type': 'application/json', ...(authorization && { authorization }) };
   const response = await fetch(url, {
     headers,
-    ...(body && { method: 'POST', body: JSON.stringify(body, toJson) }),
+    ...(body && { method: 'POST', body: jsonOf(body) }),
   });
   const input = Readable.fromWeb(response.body as never);
   const { value: line = '' } = await createInterface({ input })[Symbol.asyncIterator]().next();

@@ -16,9 +16,12 @@ import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import type { nodeClock } from '../../src/transport/api/node-clock.js';
 import { newSecretText } from '../../src/transport/gate/network-secret.js';
+import { changeAuth } from '../client/auth-changes.js';
 import { AuthClient, bytes, methods } from '../etcd/auth-client.js';
+import { call } from '../front/batch-line.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { encodeRequest } from '../zookeeper/zk-codec.js';
+import { openBatch } from './callers.js';
 
 const folder = fs.mkdtempSync(`${tmpdir()}/quorate-audit-`);
 const auditLog = `${folder}/audit.log`;
@@ -29,14 +32,14 @@ let server: Server;
 let address = '';
 let operator: Client;
 /** Clients of the user ann. */
-let native: Client;
+let library: Client;
 let etcd: AuthClient;
 let zk: ZkClient;
 
 const limit = (limits: Partial<Limits>): Promise<void> => {
   const none = { requestsPerSecond: 0, storedBytes: 0, watches: 0 };
   const change = { kind: 'setLimits', user: 'ann', limits: { ...none, ...limits } } as const;
-  return operator.changeAuth(change, patiently);
+  return changeAuth(operator, change);
 };
 
 function post(path: string, body: object, token = etcd.token, signal?: AbortSignal) {
@@ -70,11 +73,11 @@ test.before(async () => {
   for (const names of [{ key: bytes('a') }, { key: bytes('/a'), space: 'znodes' as const }]) {
     const end = names.key.with(-1, 'b'.charCodeAt(0));
     const permission = { access: 'readWrite', ...names, end } as const;
-    await operator.changeAuth({ kind: 'grantPermission', role: 'ann', permission }, patiently);
+    await changeAuth(operator, { kind: 'grantPermission', role: 'ann', permission });
   }
   await etcd.ask('Auth/AuthEnable');
   await etcd.logIn('ann', password);
-  native = await connect({ targets: [address], user: 'ann', password, timeoutMillis: 60_000 });
+  library = await connect({ targets: [address], user: 'ann', password, timeoutMillis: 60_000 });
   zk = await ZkClient.connect(address);
   await zk.call({ op: 'auth', scheme: 'digest', data: `ann:${password}` });
 });
@@ -82,7 +85,7 @@ test.before(async () => {
 test.after(async () => {
   etcd.close();
   zk.close();
-  await Promise.all([native.close(), operator.close()]);
+  await Promise.all([library.close(), operator.close()]);
   await server.stop();
   fs.rmSync(folder, { recursive: true });
 });
@@ -111,7 +114,7 @@ test('too many requests are refused, repeated or delayed', async () => {
   const outcomes = await many(() => etcd.outcome('KV/Range', { key: bytes('a') }));
   assert.equal([...new Set(outcomes)], ['ok', 'too many requests']);
   // Each of these gets through in the end, but not faster than the limit allows.
-  for (const call of [() => zk.call({ op: 'exists', path: '/a' }), () => native.put('a', '1')]) {
+  for (const call of [() => zk.call({ op: 'exists', path: '/a' }), () => library.put('a', '1')]) {
     const start = performance.now();
     await many<unknown>(call, 30);
     assert.ok(performance.now() - start > 400);
@@ -124,10 +127,10 @@ test('the stored bytes of a user limit every protocol', async () => {
   // Each has its name, its value, and a fixed cost. The znode also has an ACL.
   const [keyBytes, znodeBytes] = [1 + 7 + 64, 2 + 7 + 100 + aclBytes];
   await limit({ storedBytes: keyBytes + 1 });
-  await native.put('a', value);
+  await library.put('a', value);
   assert.is((await zk.call({ op: 'create', path: '/a', data: value })).error, 0);
   const tries = async () => [
-    await codeOf(native.put('a', value)),
+    await codeOf(library.put('a', value)),
     await etcd.outcome('KV/Put', { key: bytes('a'), value: bytes(value) }),
     (await post('/v1/put?text', { key: 'a', value })).status,
     (await zk.call({ op: 'create', path: '/a/b' })).error,
@@ -152,7 +155,7 @@ test('the watches of all protocols count together, until they end', async () => 
   assert.equal([open.status, await ofEtcd(), await ofZk('/a')], [200, '', -101]);
   assert.match(String(await ofEtcd()), 'this user has 3 open watches');
   assert.equal([await ofZk('/a'), await ofZk('/a1'), (await ofJson()).status], [-101, -125, 429]);
-  const watch = native.watch({ key: 'a' })[Symbol.asyncIterator]();
+  const watch = library.watch({ key: 'a' })[Symbol.asyncIterator]();
   assert.is(await codeOf(watch.next()), 'OVERLOADED');
   await zk.call({ op: 'removeWatches', path: '/a', type: 3 });
   assert.is(await ofEtcd(), '');
@@ -160,10 +163,24 @@ test('the watches of all protocols count together, until they end', async () => 
   stream.close();
 });
 
+test('the watches of a batch count together, and no longer than they last', async () => {
+  await limit({ watches: 1000 });
+  await using line = await openBatch(address, etcd.token);
+  const watch = call(0, 'watch', { key: bytes('a') });
+  const results = await Promise.all(Array.from({ length: 1100 }, () => line.ask(watch)));
+  const open = results.filter(({ error }) => error === null);
+  // Those of the last test may not have ended yet.
+  assert.ok(open.length > 990 && open.length <= 1000, `${open.length} are open`);
+  line.say(...open.map(({ id }) => ({ id, cancel: true })));
+  const { id, error } = await line.ask(watch);
+  line.say({ id, cancel: true });
+  assert.is(error, null);
+});
+
 test('the audit log has each change, refusal and failed login, and no value', async () => {
   await limit({});
-  await native.put('a1', value);
-  await codeOf(native.put('b1', value));
+  await library.put('a1', value);
+  await codeOf(library.put('b1', value));
   await etcd.ask('KV/Put', { key: bytes('a2'), value: bytes(value) });
   await etcd.ask('KV/Put', { key: Uint8Array.of(0xff), value: bytes(value) });
   await etcd.ask('Auth/Authenticate', { name: 'ann', password: `${password}?` });
@@ -200,9 +217,9 @@ test('the audit log has each change, refusal and failed login, and no value', as
     return [secret ? 'secret' : user, protocol, operation, ...names, result].join(' ');
   });
   assert.equal(brief, [
-    'secret native setLimits user ann requestsPerSecond 0 storedBytes 0 watches 0 ok',
-    'ann native put key a1 ok',
-    'ann native put key b1 PERMISSION_DENIED',
+    'secret quorate.v1 setLimits user ann requestsPerSecond 0 storedBytes 0 watches 0 ok',
+    'ann quorate.v1 put key a1 ok',
+    'ann quorate.v1 Put key b1 PERMISSION_DENIED',
     'ann etcd put key a2 ok',
     'ann etcd Put keyHex ff PERMISSION_DENIED',
     'ann  logIn UNAUTHENTICATED',
@@ -212,7 +229,7 @@ test('the audit log has each change, refusal and failed login, and no value', as
     'root console txn key c ok',
     'ann console do/write UNAUTHENTICATED',
     'root console setPolicy policy voters=3 ok',
-    'secret native removeMember member nobody NOT_FOUND',
+    'secret quorate.v1 removeMember member nobody NOT_FOUND',
     ' zookeeper multi znode /1 znode /2 znode /3 znode /4 unknown',
     'ann zookeeper delete znode /a4 unknown',
   ]);

@@ -1,5 +1,5 @@
 /**
- * Logins by the native protocol and by ZooKeeper's, and certificates on all interfaces. What is
+ * Logins in a batch and by ZooKeeper's protocol, and certificates on all interfaces. What is
  * open when a permission ends must end too.
  */
 
@@ -16,12 +16,13 @@ import { type Names, rangeOfNames } from '../../src/machine/commands/permission-
 import { Authority } from '../../src/server/auth/authority.js';
 import { parseSecret } from '../../src/transport/gate/network-secret.js';
 import { hostOf, portOf } from '../../src/wire/bytes/addresses.js';
+import { call } from '../front/batch-line.js';
 import { failureText, GrpcClient } from '../front/grpc-client.js';
 import { text } from '../machine/fixtures.js';
 import { digestOf } from '../zookeeper/random-requests.js';
 import { askWord, ZkClient } from '../zookeeper/zk-client.js';
-import { callHttp, nativeStream } from './callers.js';
-import { password, type Stage, secret, tokenKey, withStage } from './stage.js';
+import { callHttp, openBatch } from './callers.js';
+import { password, type Stage, secret, withStage } from './stage.js';
 
 const may = (on: Names['on'], name: string) =>
   ({ access: 'readWrite', ...rangeOfNames({ on, name: text(name), isPrefix: true }) }) as const;
@@ -100,30 +101,60 @@ test('a watch and a follow end with their permission, and the others go on', () 
 test('a user gets nothing from the session or the idempotency key of another', () =>
   withStage({}, async (stage) => {
     await stage.addUser('ann', [may('keys', 'a')]);
-    await using root = await nativeStream(stage.address, await stage.token('root'));
-    await using ann = await nativeStream(stage.address, await stage.token('ann'));
-    const [theirs, own] = [
-      await root.execute({ op: 'registerSession' }),
-      await ann.execute({ op: 'registerSession' }),
-    ];
-    const write = (opened: object, key: string) => {
-      const tag = {
-        session: (opened as { session: number }).session,
-        sequence: 1,
-        acknowledgedBelow: 1,
-      };
-      const put = { op: 'put', key: text(key), value: text(''), lease: 0, prevKv: false } as const;
-      return { op: 'writeOnce', tag, key: text('once'), ttlMillis: 60_000, write: put } as const;
+    await using root = await openBatch(stage.address, await stage.token('root'));
+    await using ann = await openBatch(stage.address, await stage.token('ann'));
+    const { session: theirs } = (await root.ask(call(0, 'openSession'))).response;
+    const { session: own } = (await ann.ask(call(0, 'openSession'))).response;
+    // The idempotency key of a transaction is the same for all keys.
+    const write = (session: number, key: string, sequence = 1) => {
+      const success = [{ op: { $case: 'put', value: { key: text(key) } } }] as const;
+      return call(0, 'txn', { success, idempotencyKey: 'once' }, { session, sequence });
     };
-    const first = await root.execute(write(theirs, 'b'));
-    assert.match(JSON.stringify(await ann.execute(write(theirs, 'a'))), 'SESSION_EXPIRED');
-    assert.match(
-      JSON.stringify(await ann.execute({ ...write(own, 'b'), tag: null })),
-      'PERMISSION_DENIED',
-    );
-    assert.not.equal(await ann.execute(write(own, 'a')), first);
-    ann.post({ type: 'login', id: 0, login: { token: await stage.token('root') } });
+    const first = await root.ask(write(theirs, 'b'));
+    const errors = [
+      await ann.ask(write(theirs, 'a')),
+      await ann.ask({ ...write(theirs, 'a'), skip: true }),
+      await ann.ask(call(0, 'closeSession', { session: theirs })),
+      await ann.ask(write(0, 'b')),
+    ].map(({ error }) => error?.code);
+    assert.equal(errors, [...Array(3).fill('SESSION_EXPIRED'), 'PERMISSION_DENIED']);
+    assert.is((await ann.ask(write(own, 'a'))).response.revision, first.response.revision + 1);
+    assert.equal((await root.ask(write(theirs, 'b'))).response, first.response);
+    ann.post({ login: { $case: 'token', value: await stage.token('root') } });
     await ann.closed;
+  }));
+
+test('a forbidden write never reaches the log, and a skip lets its session go on', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('keys', 'a')]);
+    await using ann = await openBatch(stage.address, await stage.token('ann'));
+    const { session } = (await ann.ask(call(0, 'openSession'))).response;
+    const put = (key: string, more: object) => ann.ask(call(0, 'put', { key: text(key) }, more));
+    const entries = async () => (await stage.operator.status()).lastIndex;
+    const before = await entries();
+    for (let count = 0; count < 20; count++) {
+      const { error, isApplied } = await put('b', count % 2 === 0 ? {} : { session, sequence: 1 });
+      assert.equal([error?.code, isApplied], ['PERMISSION_DENIED', false]);
+    }
+    // The leader may write an entry of its own meanwhile.
+    assert.ok((await entries()) - before < 5);
+    assert.ok((await put('b', { session, sequence: 1, skip: true })).isSkipped);
+    assert.is((await put('a', { session, sequence: 2 })).response.version, 1);
+    assert.is(await stage.operator.get('b'), null);
+  }));
+
+test('a batch ends with its login, and all calls fail after a wrong one', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('keys', 'a')]);
+    const get = call(0, 'get', { key: text('a') });
+    await using ann = await openBatch(stage.address, await stage.token('ann'));
+    await using guess = await openBatch(stage.address, undefined);
+    guess.post({ login: { $case: 'user', value: { name: 'ann', password: 'wrong' } } });
+    assert.is((await guess.ask(get)).error?.code, 'UNAUTHENTICATED');
+    await stage.addUser('bob', []);
+    assert.is((await ann.ask(get)).error, null, 'a change of other users does not end it');
+    await stage.renewPassword('ann');
+    assert.is(await ann.ask(get).catch(() => 'closed'), 'closed');
   }));
 
 test('a consumer ends with its permission, and the empty prefix allows all keys', () =>
@@ -142,13 +173,13 @@ test('a read of a lease that waits shows no key that another user attaches meanw
   withStage({}, async (stage) => {
     const { operator } = stage;
     await stage.addUser('ann', []);
-    await using ann = await nativeStream(stage.address, await stage.token('ann'));
+    await using ann = await openBatch(stage.address, await stage.token('ann'));
     const { id: lease } = await operator.lease({ ttlMillis: 600_000 });
-    ann.post({ type: 'seen', id: 0, index: (await operator.status()).appliedIndex + 3 });
-    const read = ann.ask({ type: 'lease', lease, withKeys: true, consistency: 'stale' });
-    await ann.ask({ type: 'status' });
+    ann.post({ seenIndex: (await operator.status()).appliedIndex + 3 });
+    const read = ann.ask(call(0, 'getLease', { lease: `${lease}`, withKeys: true, stale: true }));
+    await ann.ask(call(0, 'status'));
     for (const key of ['a', 'b', 'c']) await operator.put(key, '', { lease });
-    assert.is((await read).type, 'refused');
+    assert.is((await read).error?.code, 'PERMISSION_DENIED');
   }));
 
 test('a call that waits for a lock ends with its permission, and leaves the queue', () =>
@@ -204,7 +235,7 @@ test('a digest is a user only with its password, and ACLs still apply', () =>
     await stage.change({ kind: 'disable' });
     const early = await stage.zooKeeper(`ann:${password}`);
     await early.call({ op: 'sync' });
-    await stage.change({ kind: 'enable', tokenKey });
+    await stage.change({ kind: 'enable' });
     assert.is((await early.call({ op: 'sync' })).error, -4, 'it connects again, to log in');
   }));
 
@@ -243,7 +274,7 @@ test('a certificate is the same user on every interface, until it expires', () =
         const [response] = await once(get({ host, port, path, ...tls, agent: false }), 'response');
         return response.resume().statusCode === 200;
       };
-      const native = async () => {
+      const ofLibrary = async () => {
         await using client = await library(stage, {
           tls,
           timeoutMillis: millis > 0 ? 60_000 : 300,
@@ -256,7 +287,7 @@ test('a certificate is the same user on every interface, until it expires', () =
         client.close();
         return error === 0;
       };
-      const calls = [native(), zooKeeper(), page('/metrics'), page('/commands/mntr')];
+      const calls = [ofLibrary(), zooKeeper(), page('/metrics'), page('/commands/mntr')];
       return `${await Promise.all(calls.map((call) => call.catch(() => false)))}`;
     };
     assert.is(await allowed('ann', 3_600_000), 'true,true,true,true');

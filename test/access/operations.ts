@@ -4,10 +4,7 @@
  * members name none, so they fail after their check.
  */
 
-import type { Checked } from '../../src/front/native/native-access.js';
 import type { opCode } from '../../src/front/zookeeper/requests.js';
-import { wholeRange } from '../../src/machine/commands/built-commands.js';
-import type { Command } from '../../src/machine/commands/commands.js';
 import type { Names } from '../../src/machine/commands/permission-names.js';
 import { text } from '../machine/fixtures.js';
 import type { Request } from '../zookeeper/zk-codec.js';
@@ -25,6 +22,7 @@ export function namesOf(word: string): Names {
     'all-keys': ['keys', '', true],
     queue: ['keys', 'e/', true],
     lock: ['locks', 'l', false],
+    election: ['keys', 'election/l//', true],
     stream: ['streams', 's', false],
     prefix: ['streams', 's', true],
     group: ['groups', 'g', false],
@@ -34,117 +32,78 @@ export function namesOf(word: string): Names {
   return { on, name: text(name), isPrefix };
 }
 
-/** The lease of the key `k`, that of the leader of the election `e`, and one without keys. */
-export const leases = { ofKey: 1, ofLeader: 2, bare: 3 } as const;
+/** The lease of the key `k`, that of the leader of the election `e`, and two without keys. */
+export const leases = { ofKey: 1, ofLeader: 2, bare: 3, ofCandidate: 4 } as const;
 
 const key = text('k');
 const stream = 's';
 const group = { stream, group: 'g' };
 const consumer = { ...group, lease: leases.bare };
 const consumes = 'read stream, write group';
-const consistency = 'linearizable';
-const one = { key, end: null };
-const put = { op: 'put', key, value: key, lease: null, prevKv: false } as const;
+const elects = 'read election, write election';
+const nobody = { name: 'none' };
+const put = { key, lease: leases.ofKey };
 
-type Fields<All, Tag extends keyof All, Name> = Omit<
-  Extract<All, Record<Tag, Name>>,
-  Tag | 'id' | 'tag'
->;
-
-/** The requests of the native protocol. A new one does not compile without its row. */
-export const nativeRequests: {
-  readonly [Type in Exclude<Checked['type'], 'command'>]: Row<Fields<Checked, 'type', Type>>;
-} = {
-  readKeys: ['read key', { op: wholeRange(one), consistency }],
-  watch: ['read key', { ...one, revision: 1, only: null, previous: false, credit: 1000 }],
-  progress: ['a login', {}],
-  lease: ['read key', { lease: leases.ofKey, withKeys: true, consistency }],
-  leases: ['read all-keys', { after: 0, limit: 1, consistency }],
-  read: [
-    'read stream',
-    { stream, range: { from: { seq: 0 }, backwards: false, limit: 1, bytesMax: 0 }, consistency },
-  ],
-  tail: ['read stream', { stream, consistency }],
-  follow: ['read stream', { stream, fromSeq: 1, credit: 1 }],
-  groups: ['read stream', { stream, consistency }],
-  streams: ['read prefix', { prefix: stream, after: '', limit: 1, consistency }],
-  followPrefix: [
-    'read prefix',
-    { prefix: stream, position: { index: 1, stream: '', seq: 0, beganAt: null }, credit: 1 },
-  ],
-  awaitGroup: [consumes, group],
-  status: ['a login', {}],
-  consoleLink: ['a login', {}],
-  plan: ['a login', {}],
-  why: ['a login', { name: 'none' }],
-  history: ['a login', {}],
-  policy: ['a login', {}],
-  setPolicy: ['write policy', { text: 'voters=default' }],
-  leave: ['write members', { name: 'none' }],
-  transferLeader: ['write members', { to: 'none' }],
-  removeMember: ['write members', { name: 'none', force: false }],
-  auth: ['root', { consistency }],
-  backup: ['root', { backup: 1, after: null, consistency }],
-};
-
-const nothingOpen = { acknowledged: [], returned: [], retries: [], trims: false };
-
-/** The commands, which the native protocol sends as they are. */
-export const nativeCommands: { readonly [Op in Command['op']]: Row<Fields<Command, 'op', Op>> } = {
-  registerSession: ['a login', {}],
-  closeSession: ['a login', { session: 1 }],
-  put: ['write key', put],
-  putEach: ['write key', { puts: [put] }],
-  txn: ['read key, write key', { compares: [], success: [put], failure: [wholeRange(one)] }],
-  writeOnce: ['write key', { key, ttlMillis: 1000, write: put }],
-  add: ['read key, write key', { key, amount: 0 }],
-  deleteRange: ['write key', { ...one, prevKv: false }],
-  grantLease: ['a login', { lease: 0, ttlMillis: 5000 }],
-  renewLeases: ['write key', { leases: [leases.ofKey] }],
-  revokeLease: ['write key', { lease: leases.ofKey }],
-  append: ['write stream', { stream, records: [key] }],
-  changeStream: ['write stream', { stream, change: { kind: 'trim', beforeSeq: 1 } }],
-  deleteStream: ['write stream', { stream, existedAt: 1 }],
-  consume: [consumes, { ...consumer, ...nothingOpen, createAt: 1, limit: 0 }],
-  deleteGroup: [consumes, group],
-  compactKeys: ['write storage', { revision: 1_000_000 }],
-  setAlarm: ['write alarms', { type: 'NOSPACE', member: 1n, isRaised: false }],
-  setListings: ['write members', { index: 1_000_000, listings: [] }],
-  changeAuth: ['root', { change: { kind: 'addRole', role: 'new' } }],
-  registerCaller: ['root', { caller: { name: 'root', passwordIndex: 0 } }],
-  skipRevisions: ['root', { revision: 1 }],
-  setPolicy: ['a server', { words: [], expectedIndex: null }],
-  writeZnodes: ['a server', { isFull: false, writes: [] }],
-  editZnodes: ['a server', { isSuper: true, edits: [] }],
-  expireLeases: ['a server', { term: 1, uptimeMillis: 1, leaseMillis: 1, graceMillis: 0 }],
-  raiseVersion: ['a server', { version: 1 }],
-  checkState: ['a server', {}],
-};
-
-/** The methods of Quorate's own service, and gRPC's. */
+/** The methods of Quorate's own service, and gRPC's. The requests have the form of their JSON. */
 export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   Get: ['read key', { key }],
   Watch: ['read key', { key }],
-  Put: ['write key', { key, lease: leases.ofKey }],
+  Put: ['write key', put],
+  Add: ['read key, write key', { key }],
+  Txn: ['read key, write key', { success: [{ put }], failure: [{ get: { key } }] }],
   Delete: ['write key', { key }],
   GrantLease: ['a login', {}],
   KeepAlive: ['write key', { lease: leases.ofKey }],
+  RenewLeases: ['write key', { leases: [leases.ofKey] }],
+  GetLease: ['read key', { lease: leases.ofKey, with_keys: true }],
+  ListLeases: ['read all-keys', {}],
   RevokeLease: ['write key', { lease: leases.ofKey }],
   Lock: ['read lock, write lock', { name: 'l', lease: leases.bare }],
   Unlock: ['read lock, write lock', { key: text('lock/l//1'), token: 1 }],
+  Campaign: [elects, { name: 'l', lease: leases.ofCandidate }],
+  Proclaim: [elects, { fence: { key: text('election/l//1'), token: 1 }, value: key }],
+  GetLeader: ['read election', { name: 'l' }],
+  Observe: ['read election', { name: 'l' }],
   Append: ['write stream', { stream, records: [key] }],
   AppendPipeline: ['write stream', { stream, records: [key] }],
   Trim: ['write stream', { stream, before_seq: 1 }],
+  SetRetention: ['write stream', { stream }],
+  Seal: ['write stream', { stream, view: 99 }],
+  OpenView: ['write stream', { stream, view: 99 }],
   DeleteStream: ['write stream', { stream, stream_id: 1 }],
   Read: ['read stream', { stream }],
   Follow: ['read stream', { stream, from_seq: 1 }],
+  GetStream: ['read stream', { stream }],
   ListGroups: ['read stream', { stream }],
+  ListStreams: ['read prefix', { prefix: stream, after: '' }],
+  FollowPrefix: ['read prefix', { prefix: stream }],
+  // It would wait if the group existed.
+  AwaitGroup: [consumes, group],
   Receive: [consumes, consumer],
   Acknowledge: [consumes, consumer],
   Retry: [consumes, consumer],
+  Consume: [consumes, { ...consumer, create_at: 1 }],
   DeleteGroup: [consumes, group],
   Status: ['a login', {}],
   Members: ['a login', {}],
+  Plan: ['a login', {}],
+  Why: ['a login', nobody],
+  History: ['a login', {}],
+  GetPolicy: ['a login', {}],
+  ConsoleLink: ['a login', {}],
+  SetPolicy: ['write policy', { text: 'voters=default' }],
+  TransferLeader: ['write members', nobody],
+  Leave: ['write members', nobody],
+  RemoveMember: ['write members', nobody],
+  Compact: ['write storage', { revision: 1_000_000 }],
+  SkipRevisions: ['root', { revision: 1 }],
+  Backup: ['root', { backup: 1 }],
+  GetAuth: ['root', {}],
+  ChangeAuth: ['root', { add_role: 'new' }],
+  OpenSession: ['a login', {}],
+  CloseSession: ['a login', { session: 1 }],
+  // Each call in it needs what its own method needs.
+  Batch: ['nothing', {}],
   Authenticate: ['nothing', { name: 'root', password: 'password' }],
   'Health/Check': ['nothing', {}],
   'Health/Watch': ['nothing', {}],

@@ -12,7 +12,7 @@ import { storeName } from '../../src/server/folder/snapshots.js';
 import { freePort } from '../process/free-port.js';
 import { withFolder } from '../server/with-folder.js';
 import { askWord, ZkClient } from '../zookeeper/zk-client.js';
-import { Stage, tokenKey } from './stage.js';
+import { Stage } from './stage.js';
 
 /** What a server answers to a client without a login. */
 async function shownBy(address: string): Promise<string> {
@@ -73,7 +73,7 @@ test('a server that restarts alone shows no data, and no metrics if its log says
     assert.is(await alone(), 'status metrics console commands words');
     const [store, olderStore] = [join(folder, 's0', storeName), join(folder, 'older')];
     cpSync(store, olderStore, { recursive: true });
-    await together((stage) => stage.change({ kind: 'enable', tokenKey }));
+    await together((stage) => stage.change({ kind: 'enable' }));
     assert.is(await alone(), 'status');
     // A clean stop writes a checkpoint. After a crash, the change may be only in the log.
     rmSync(store, { recursive: true });

@@ -6,16 +6,15 @@ import { hashSync } from 'bcryptjs';
 import { type Client, connect } from '../../src/client/connect.js';
 import type { Permission } from '../../src/machine/commands/auth-commands.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
-import { text } from '../machine/fixtures.js';
+import { type Change, changeAuth } from '../client/auth-changes.js';
 import { withFolder } from '../server/with-folder.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 
 /** The secret of the cluster. */
 export const secret = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;
 
-/** The password of all users, and the key that signs their tokens. */
+/** The password of all users. */
 export const password = 'password';
-export const tokenKey = text('key');
 
 const hash = hashSync(password, 4);
 
@@ -29,8 +28,8 @@ export class Stage {
     this.operator = operator;
   }
 
-  change(change: Parameters<Client['changeAuth']>[0]): Promise<void> {
-    return this.operator.changeAuth(change, { timeoutMillis: undefined, signal: undefined });
+  change(change: Change): Promise<void> {
+    return changeAuth(this.operator, change);
   }
 
   /** Adds a user with the role root, or with a role of the same name that has these permissions. */
@@ -79,7 +78,7 @@ export function withStage(options: ServerOptions, run: (stage: Stage) => Promise
     await using operator = await connect({ server, timeoutMillis: 60_000 });
     using stage = new Stage(server.addresses[0] as string, operator);
     await stage.addUser('root', 'root');
-    await stage.change({ kind: 'enable', tokenKey });
+    await stage.change({ kind: 'enable' });
     await run(stage);
   });
 }

@@ -9,24 +9,26 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog as log, silentLog } from '../../src/base/log.js';
+import { silentLog } from '../../src/base/log.js';
+import { Logins } from '../../src/front/base/logins.js';
 import { actions as consoleActions } from '../../src/front/console/actions.js';
 import { questions } from '../../src/front/console/console-front.js';
 import { etcdApi } from '../../src/front/etcd/etcd-api.js';
 import type { Api, Backend } from '../../src/front/grpc/api.js';
 import { quorateApi } from '../../src/front/quorate/quorate-api.js';
 import { adminPages } from '../../src/front/zookeeper/monitoring.js';
+import type { Method } from '../../src/grpc/methods.js';
+import { decode } from '../../src/grpc/protobuf.js';
 import { actions, type Permission, spaces } from '../../src/machine/commands/auth-commands.js';
 import { rangeOfNames } from '../../src/machine/commands/permission-names.js';
-import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { nodeClock as clock } from '../../src/transport/api/node-clock.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { text } from '../machine/fixtures.js';
 import type { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
-import { callGrpc, callHttp, callNative, callZooKeeper } from './callers.js';
+import { callBatch, callGrpc, callHttp, callZooKeeper, requestBytes } from './callers.js';
 import * as operations from './operations.js';
-import { password, type Stage, tokenKey, withStage } from './stage.js';
+import { password, type Stage, withStage } from './stage.js';
 
 const page = 'docs/security.md';
 const marker = '<!-- test/access/table.test.ts writes the rest of this page. -->\n';
@@ -48,13 +50,14 @@ interface Operation {
   readonly calls: readonly Call[];
 }
 
-function nativeOperations({ address }: Stage): readonly Operation[] {
-  const rows = (field: string, all: Readonly<Record<string, operations.Row<object>>>) =>
-    Object.entries(all).map(([name, [needs, request]]): Operation => {
-      const call: Call = ({ token }) => callNative(address, token, { ...request, [field]: name });
-      return { name: field === 'op' ? `command ${name}` : name, needs, calls: [call] };
-    });
-  return [...rows('type', operations.nativeRequests), ...rows('op', operations.nativeCommands)];
+/** A method of `quorate.v1` in a batch, and a write also in a session. */
+function batchCalls(address: string, name: string, method: Method, request: Uint8Array): Call[] {
+  const ways = 'handle' in method ? ('write' in method ? [false, true] : [false]) : [];
+  return ways.map(
+    (inSession) =>
+      ({ token }) =>
+        callBatch(address, token, { method: name, request }, inSession),
+  );
 }
 
 /** Each method by gRPC and as JSON, and each page. */
@@ -69,12 +72,13 @@ function operationsOf(
     for (const [name, method] of Object.entries(methods)) {
       const path = `${service}/${name}`;
       const row = service.startsWith('grpc.') ? path.slice(service.lastIndexOf('.') + 1) : name;
-      const [, request] = rows[row] ?? assert.unreachable(`${path} has no row`) ?? [];
+      const [, request = {}] = rows[row] ?? assert.unreachable(`${path} has no row`) ?? [];
+      const bytes = service.startsWith('quorate.') ? requestBytes(name, request) : null;
+      const message = bytes === null ? request : (decode(method.request, bytes) as object);
       all
         .get(row)
-        ?.push(({ token }) =>
-          callGrpc(Object.assign(client, { token }), [path, method], request ?? {}),
-        );
+        ?.push(({ token }) => callGrpc(Object.assign(client, { token }), [path, method], message));
+      if (bytes !== null) all.get(row)?.push(...batchCalls(address, name, method, bytes));
       const json = Object.keys(api.jsonPaths).find((one) => api.jsonPaths[one] === path);
       if (json)
         all.get(row)?.push(({ token }) => callHttp(`http://${address}${json}`, token, request));
@@ -174,6 +178,21 @@ function allBut(need: string): readonly Permission[] {
   });
 }
 
+/** A token of root that has just expired. Only the server has the key, so it must sign it. */
+async function expiredToken(stage: Stage): Promise<string> {
+  const { logIn } = Logins.prototype;
+  Logins.prototype.logIn = function (this: Logins, ...args) {
+    Logins.prototype.logIn = logIn;
+    const { sign } = this.options;
+    this.options.sign = (claims, key) => {
+      this.options.sign = sign;
+      return sign({ ...claims, exp: Date.now() / 1000 - 1 }, key);
+    };
+    logIn.apply(this, args);
+  };
+  return await stage.token('root');
+}
+
 /** Makes the clients of the five columns. @returns those for an operation */
 async function columnsOf(
   stage: Stage,
@@ -199,12 +218,7 @@ async function columnsOf(
     return { ...who, zooKeeper: await stage.zooKeeper(`${who.name}:${given}`) };
   };
   const [expired, deleted] = [await again(old), await again(revoked)];
-  const logins = nodeLogins({ tokenTtl: 1, bcryptCost: 4 }, { clock, log });
-  const claims = logins.read(await stage.token('root'), tokenKey);
-  const token = logins.sign(
-    { ...(claims as NonNullable<typeof claims>), exp: Date.now() / 1000 - 1 },
-    tokenKey,
-  );
+  const token = await expiredToken(stage);
   return async (needs) => {
     const isOfRole = /^(read|write) /.test(needs);
     const isOfRoot = needs === 'root' || needs === 'a server';
@@ -265,7 +279,7 @@ async function callCell(stage: Stage, one: Operation, clients: readonly Who[], e
     for (const call of one.calls) {
       assert.is(await call(who), expected, `${one.name} as ${who.name}`);
       if (expected && /delete|revoke/i.test(one.name)) await prepare(stage);
-      if (expected && one.name === 'AuthDisable') await stage.change({ kind: 'enable', tokenKey });
+      if (expected && one.name === 'AuthDisable') await stage.change({ kind: 'enable' });
     }
   }
 }
@@ -281,9 +295,8 @@ test('each operation is allowed to exactly those who have what it needs', () =>
       clock,
     } as unknown as Backend;
     const all = new Map([
-      ['The native protocol', nativeOperations(stage)],
       [
-        'quorate.v1, by gRPC and JSON',
+        'quorate.v1, by gRPC, as JSON, in a batch and in a session',
         operationsOf(
           quorateApi(backend, { log: silentLog }),
           operations.quorateMethods,

@@ -7,11 +7,13 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { connect } from '../../src/client/connect.js';
-import type { NativeFront } from '../../src/front/native/native-front.js';
+import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
+import { encode } from '../../src/grpc/protobuf.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import type { ClientStream } from '../../src/transport/api/transport.js';
-import { encodeRequest } from '../../src/wire/client/client-codec.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
+import type { ApiFront } from '../front/api-front.js';
+import { call } from '../front/batch-line.js';
 import type { Servers } from '../process/servers.js';
 
 const clientCount = 20;
@@ -33,8 +35,6 @@ function heapBytes(): number {
 class QuietStream implements ClientStream {
   readonly clientId = 'client';
   readonly silentMillis = 0;
-  readonly remoteAddress = '127.0.0.1:1';
-  readonly isOnThisHost = true;
   frames: (frames: readonly Uint8Array[]) => void = () => {};
   ended: (reason: string) => void = () => {};
 
@@ -58,15 +58,15 @@ class QuietStream implements ClientStream {
 /** What a watch takes at a server, bytes: half of them of a key each, half of a prefix each. */
 export async function memoryOfWatch(watches: number): Promise<number> {
   const cluster = new MemoryCluster(nodeClock, ['a:1']);
-  const front = cluster.servers.get('a:1')?.front as NativeFront;
+  const front = cluster.servers.get('a:1')?.front as ApiFront;
   const streams = Array.from({ length: clientCount }, () => new QuietStream());
   for (const stream of streams) front.accept(stream);
   const before = heapBytes();
   for (let i = 0; i < watches; i++) {
     const key = Buffer.from(`services/region-${i % 10}/instance-${1_000_000 + i}`);
     const end = i % 2 === 0 ? null : Buffer.from(`${key.toString()}~`);
-    const request = { key, end, revision: 1, only: null, previous: false, credit: 1_000_000 };
-    streams[i % clientCount]?.frames([encodeRequest({ type: 'watch', id: i + 1, ...request })]);
+    const calls = [call(i + 1, 'watch', { key, end, fromRevision: 1 })];
+    streams[i % clientCount]?.frames([encode(BatchRequest, { calls })]);
   }
   // Until all of them are up to date.
   for (let i = 0; i < 200; i++) await new Promise((resolve) => setImmediate(resolve));

@@ -2,8 +2,10 @@
  * Fills a cluster with something for each view of the console.
  */
 
+import { hashSync } from 'bcryptjs';
 import type { Client } from '../../src/client/client.js';
 import { type Names, rangeOfNames } from '../../src/machine/commands/permission-names.js';
+import { changeAuth } from '../client/auth-changes.js';
 
 /** The versions of one key, the oldest first. */
 export const checkoutVersions = [
@@ -61,11 +63,11 @@ async function addUsers(client: Client): Promise<void> {
     grant('shop', 'read', 'keys', 'config/'),
     grant('shop', 'readWrite', 'streams', 'orders'),
     grant('monitor', 'read', 'actions', 'metrics'),
-    { kind: 'addUser', user: 'ann', hash: '' },
+    { kind: 'addUser', user: 'ann', hash: hashSync('password', 4) },
     { kind: 'addUser', user: 'checkout', hash: null },
     { kind: 'grantRole', user: 'checkout', role: 'shop' },
     { kind: 'grantRole', user: 'checkout', role: 'monitor' },
   ] as const) {
-    await client.changeAuth(change, { timeoutMillis: 60_000, signal: undefined });
+    await changeAuth(client, change, 60_000);
   }
 }

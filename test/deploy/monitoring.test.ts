@@ -76,6 +76,7 @@ test('requests are counted by protocol, method and result, on the port for clien
     [`quorate_requests_total{${own}/Put",result="InvalidArgument"}`]: 1,
     [`quorate_requests_total{${own}/Watch",result="Canceled"}`]: 1,
     'quorate_requests_total{protocol="batch",method="Get",result="OK"}': 1,
+    'quorate_request_duration_seconds_count{protocol="batch",method="OpenSession"}': 1,
     'quorate_request_duration_seconds_count{protocol="batch",method="Put"}': 1,
     etcd_server_has_leader: 1,
     etcd_server_leader_changes_seen_total: 1,

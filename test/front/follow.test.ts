@@ -4,30 +4,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeRequest } from '../../src/wire/client/client-codec.js';
-import type { ClientReply, ClientRequest } from '../../src/wire/client/client-messages.js';
-import { MemoryCluster } from '../client/memory-cluster.js';
-import { type MemoryStream, streamPair } from '../client/memory-stream.js';
-import { VirtualClock } from '../client/virtual-clock.js';
-import { repliesIn } from './talker.js';
+import { type BatchCall, call } from './batch-line.js';
+import type { Message } from './grpc-client.js';
+import { Talker } from './talker.js';
 
-/** A cluster with a writer, and a stream of frames to one of its servers. */
+/** A cluster with a writer, and a batch at one of its servers. */
 class Stage {
-  readonly clock = new VirtualClock();
-  readonly cluster = new MemoryCluster(this.clock, ['a:1']);
-  readonly writer = this.cluster.client();
-  readonly near: MemoryStream;
-  readonly far: MemoryStream;
-  readonly replies: ClientReply[] = [];
-
-  constructor() {
-    [this.near, this.far] = streamPair(this.clock);
-    this.near.onFrames((frames) => {
-      this.replies.push(...repliesIn(frames));
-    });
-    const server = this.cluster.servers.get('a:1');
-    server?.front.accept(this.far);
-  }
+  readonly talker = new Talker({}, ['a:1']);
+  readonly clock = this.talker.clock;
+  readonly far = this.talker.far;
+  readonly writer = this.talker.cluster.client();
 
   async append(count: number): Promise<void> {
     const records = Array.from({ length: count }, (_, i) => `r${i}`);
@@ -38,34 +24,33 @@ class Stage {
     await this.clock.until(this.writer.trim(beforeSeq));
   }
 
-  async say(...requests: ClientRequest[]): Promise<void> {
-    this.near.send(requests.map(encodeRequest));
+  async say(...calls: BatchCall[]): Promise<void> {
+    this.talker.say(...calls);
     await this.clock.pass(1);
   }
 
   /** What was told: sequences of records, the first kept of an answer without, codes of errors. */
   async reported(): Promise<(number | string)[]> {
-    await this.clock.pass(1);
-    return this.replies.splice(0).flatMap((reply): (number | string)[] => {
-      if (reply.type === 'refused') return [`${reply.error.code} ${reply.error.expected}`];
-      if (reply.type !== 'records') return [reply.type];
-      const { records, firstSeq, nextSeq } = reply;
+    return (await this.talker.exchange()).flatMap(({ error, response }) => {
+      if (error !== null) return [`${error.code} ${error.expected}`];
+      const { records, firstSeq, nextSeq } = response;
+      if (records === undefined) return ['status'];
       return records.length === 0
         ? [`at ${firstSeq} of ${nextSeq}`]
-        : records.map(({ seq }) => seq);
+        : records.map(({ seq }: Message) => seq);
     });
   }
 }
 
-function follow(fromSeq: number, credit: number): ClientRequest {
-  return { type: 'follow', id: 7, stream: 'log', fromSeq, credit };
+function follow(fromSeq: number, credit = 1_000_000): BatchCall {
+  return call(7, 'follow', { fromSeq }, { credit });
 }
 
 test('a follow from 0 begins at the first record that is kept', async () => {
   const stage = new Stage();
   await stage.append(5);
   await stage.trim(4);
-  await stage.say(follow(0, 10));
+  await stage.say(follow(0));
   assert.equal(await stage.reported(), [4, 5]);
   await stage.append(1);
   assert.equal(await stage.reported(), [6]);
@@ -73,14 +58,14 @@ test('a follow from 0 begins at the first record that is kept', async () => {
 
 test('a follow from 0 of a stream without records is told where it stands', async () => {
   const stage = new Stage();
-  await stage.say(follow(0, 10));
+  await stage.say(follow(0));
   assert.equal(await stage.reported(), ['at 1 of 1']);
   await stage.append(3);
   assert.equal(await stage.reported(), [1, 2, 3]);
   const trimmed = new Stage();
   await trimmed.append(3);
   await trimmed.trim(4);
-  await trimmed.say(follow(0, 10));
+  await trimmed.say(follow(0));
   assert.equal(await trimmed.reported(), ['at 4 of 4']);
   await trimmed.append(1);
   assert.equal(await trimmed.reported(), [4]);
@@ -90,20 +75,21 @@ test('a follow below what is trimmed is refused with the first that is kept', as
   const stage = new Stage();
   await stage.append(5);
   await stage.trim(4);
-  await stage.say(follow(3, 10));
+  await stage.say(follow(3));
   assert.equal(await stage.reported(), ['TRIMMED 4']);
-  await stage.say(follow(4, 10));
+  await stage.say(follow(4));
   assert.equal(await stage.reported(), [4, 5]);
 });
 
 test('a follow that is overtaken by a trim fails: it leaves no record out in silence', async () => {
   const stage = new Stage();
-  await stage.append(5);
-  await stage.say(follow(1, 2));
+  await stage.append(2);
+  await stage.say(follow(1, 1));
   assert.equal(await stage.reported(), [1, 2]);
+  await stage.append(3);
   await stage.trim(5);
   assert.equal(await stage.reported(), []);
-  await stage.say({ type: 'credit', id: 7, amount: 10 });
+  await stage.say({ id: 7, credit: 1000 });
   assert.equal(await stage.reported(), ['TRIMMED 5']);
 });
 
@@ -111,11 +97,11 @@ test('a follow that began at 0 without a record is overtaken like any other', as
   const stage = new Stage();
   await stage.reported();
   stage.far.space = 1;
-  await stage.say(follow(0, 10));
+  await stage.say(follow(0));
   assert.equal(await stage.reported(), ['at 1 of 1']);
   // Its replies do not leave, so nothing is read for it while records come and go.
   stage.far.space = 0;
-  await stage.say({ type: 'status', id: 8 });
+  await stage.say(call(8, 'status'));
   await stage.append(5);
   await stage.trim(4);
   stage.far.drain();
@@ -126,7 +112,7 @@ test('a follow that began at 0 without a record is overtaken like any other', as
 test('a follow that has caught up is not touched by a trim of what it has seen', async () => {
   const stage = new Stage();
   await stage.append(5);
-  await stage.say(follow(1, 100));
+  await stage.say(follow(1));
   assert.equal(await stage.reported(), [1, 2, 3, 4, 5]);
   await stage.trim(6);
   await stage.append(2);
@@ -136,15 +122,17 @@ test('a follow that has caught up is not touched by a trim of what it has seen',
 test('tail and streams come from the machine, and a tail of nothing is NOT_FOUND', async () => {
   const stage = new Stage();
   await stage.append(2);
-  await stage.say(
-    { type: 'tail', id: 1, stream: 'log', consistency: 'stale' },
-    { type: 'tail', id: 2, stream: 'none', consistency: 'stale' },
-    { type: 'streams', id: 3, prefix: '', after: '', limit: 10, consistency: 'stale' },
+  const [tail, none, streams] = await stage.talker.exchange(
+    call(1, 'getStream', { stale: true }),
+    call(2, 'getStream', { stream: 'none', stale: true }),
+    call(3, 'listStreams', { limit: 10, stale: true }),
   );
-  const [tail, none, streams] = stage.replies;
-  assert.is(tail?.type === 'tail' && tail.state.nextSeq, 3);
-  assert.is(none?.type === 'refused' && none.error.code, 'NOT_FOUND');
-  assert.equal(streams?.type === 'streams' && streams.streams.map(({ name }) => name), ['log']);
+  assert.is(tail?.response.nextSeq, 3);
+  assert.is(none?.error?.code, 'NOT_FOUND');
+  assert.equal(
+    streams?.response.streams.map(({ name }: Message) => name),
+    ['log'],
+  );
 });
 
 test.run();

@@ -4,7 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { recordsReported, Talker } from './talker.js';
+import { ReadTurns } from '../../src/front/quorate/follows.js';
+import { call } from './batch-line.js';
+import { Talker } from './talker.js';
+
+const follow = (id: number) => call(id, 'follow', { fromSeq: 1 });
 
 test('a thousand follows read in turns, and each is told all', async () => {
   const talker = new Talker();
@@ -23,32 +27,46 @@ test('a thousand follows read in turns, and each is told all', async () => {
     most = Math.max(most, reading);
     return null;
   };
-  const follow = { type: 'follow', stream: 'log', fromSeq: 1, credit: 10 } as const;
-  talker.say(...Array.from({ length: 1000 }, (_, at) => ({ ...follow, id: at + 2 })));
+  talker.say(...Array.from({ length: 1000 }, (_, at) => follow(at + 2)));
   await talker.settle();
-  assert.is(recordsReported(talker).length, 3000);
+  assert.is(talker.seqs().length, 3000);
   assert.is(most, 16, 'so many read at once');
   talker.say(talker.append(2000, 'later'));
   await talker.settle();
-  assert.is(recordsReported(talker).length, 4000);
+  assert.is(talker.seqs().length, 4000);
 });
 
 test('one that is cancelled while it waits for its turn keeps nobody waiting', async () => {
   const talker = new Talker();
   talker.say(talker.append(1, 'r'));
   await talker.settle();
-  const follow = { type: 'follow', stream: 'log', fromSeq: 1, credit: 10 } as const;
   const ids = Array.from({ length: 60 }, (_, at) => at + 2);
   talker.say(
-    ...ids.map((id) => ({ ...follow, id })),
-    ...ids.filter((id) => id % 3 > 0).map((id) => ({ type: 'cancel', id }) as const),
+    ...ids.map(follow),
+    ...ids.filter((id) => id % 3 > 0).map((id) => ({ id, cancel: true })),
   );
   await talker.settle();
-  const reported = talker.replies.filter(({ type }) => type === 'records').map(({ id }) => id);
+  const reported = talker.results.filter(({ response }) => response.records).map(({ id }) => id);
   assert.equal(
     reported,
     ids.filter((id) => id % 3 === 0),
   );
+});
+
+test('follows that waited for their turn and are answered at once do not fill the stack', () => {
+  const turns = new ReadTurns();
+  while (turns.take(() => undefined));
+  let reads = 0;
+  for (let count = 0; count < 50_000; count++) {
+    const pump = (): void => {
+      if (!turns.take(pump)) return;
+      reads += 1;
+      turns.release();
+    };
+    pump();
+  }
+  turns.release();
+  assert.is(reads, 50_000);
 });
 
 test.run();

@@ -11,15 +11,18 @@ import { type Credentials, Gate, Pass } from '../../src/front/base/gate.js';
 import { LocalState } from '../../src/front/base/local-state.js';
 import { ServerSession } from '../../src/front/base/server-session.js';
 import { serviceOf } from '../../src/front/grpc/guarded-calls.js';
-import { NativeAccess } from '../../src/front/native/native-access.js';
 import { Empty } from '../../src/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../src/grpc/grpc-status.js';
 import type { Call, Method, StreamMethod, UnaryMethod } from '../../src/grpc/methods.js';
 import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
-import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
+import { decodeCommand } from '../../src/wire/log/command-codec.js';
+import { streamPair } from '../client/memory-stream.js';
+import { VirtualClock } from '../client/virtual-clock.js';
 import { Bench, text } from '../machine/fixtures.js';
+import { ApiFront } from './api-front.js';
+import { type BatchCall, BatchLine, call as batched } from './batch-line.js';
 
 const ttlMillis = 10_000;
 const grant = { kind: 'grantRole', user: 'ann', role: 'root' } as const;
@@ -98,41 +101,65 @@ test('a server that has just started does not take authentication for off', () =
   assert.is(admitted(cluster.server()), 'UNAUTHENTICATED');
 });
 
-test('a server that has just started passes on no native change unchecked, and no read', () => {
+/** Makes calls in a batch. @returns what has reached the replica, and the errors */
+async function passedOn(gate: Gate, client: Credentials['client'], ...calls: BatchCall[]) {
+  const sent: string[] = [];
+  Object.assign(gate.replica, {
+    welcome: () => ({}),
+    onAuthChanged: () => undefined,
+    leaderless: () => null,
+    // Session 1 is that of a client with the secret.
+    state: { callerOf: (id: number) => (id === 1 ? null : { name: 'ann', passwordIndex: 0 }) },
+    execute: (bytes: Uint8Array) => sent.push(decodeCommand(bytes).op),
+    operate: ({ type }: { type: string }) => sent.push(type),
+    tail: () => sent.push('tail'),
+    status: () => ({ term: sent.push('status') }),
+  });
+  const clock = new VirtualClock();
+  const front = new ApiFront({}, clock, () => gate);
+  const [near, far] = streamPair(clock);
+  const line = new BatchLine(near);
+  front.serve(gate.replica);
+  front.accept(far, { isOnThisHost: true, usesTls: true, ...client } as never);
+  line.say(...calls);
+  await clock.pass(1);
+  return [...sent, ...line.errors().map(([, code]) => code)];
+}
+
+const makeRoot = batched(1, 'changeAuth', { change: { $case: 'grantRole', value: grant } });
+const inSession = (session: number) => ({ ...makeRoot, id: 2, session, sequence: 1 });
+const setPolicy = batched(3, 'setPolicy', { text: 'voters=1' });
+
+test('a server that has just started passes on no change of a batch unchecked, and no read', async () => {
   const cluster = new Cluster();
   cluster.log.push(enable);
-  const request = { type: 'command', id: 1, command: new Uint8Array(0) } as const;
-  const tag = { session: 1, sequence: 1, acknowledgedBelow: 1 };
-  const changes: readonly Parameters<NativeAccess['mayBegin']>[] = [
-    [request, { op: 'changeAuth', tag: null, change: grant }],
-    [request, { op: 'changeAuth', tag, change: grant }],
-    [{ type: 'setPolicy', id: 1, text: 'voters=1' }, null],
-    [{ type: 'tail', id: 1, stream: 's', consistency: 'stale' }, null],
+  const started = (): Gate => {
+    const gate = cluster.server();
+    // Its snapshot has the session, and authentication is off there.
+    const later = cluster.log.splice(1);
+    gate.replica.readKeys({} as never, 'stale', () => cluster.log.push(...later));
+    return gate;
+  };
+  const changes: readonly (readonly [BatchCall, string])[] = [
+    [makeRoot, 'registerCaller'],
+    [inSession(2), 'changeAuth'],
+    [setPolicy, 'setPolicy'],
+    [batched(4, 'getStream', { stale: true }), 'tail'],
   ];
-  for (const change of changes) {
-    const access = new NativeAccess(cluster.server(), { certifiedName: 'ann' });
-    assert.not.ok(access.mayBegin(...change), JSON.stringify(change));
-    assert.ok(access.mayBegin({ type: 'status', id: 2 }, null));
-    assert.ok(new NativeAccess(cluster.server(), { isRoot: true }).mayBegin(...change));
+  for (const [change, sent] of changes) {
+    const ofAnn = await passedOn(started(), { certifiedName: 'ann' }, batched(9, 'status'), change);
+    assert.equal(ofAnn, ['status', 'PERMISSION_DENIED'], sent);
+    assert.equal(await passedOn(started(), { isRoot: true }, change), [sent]);
   }
 });
 
-test('a server that is cut off while authentication begins passes on nothing unchecked', () => {
+test('a server that is cut off while authentication begins passes on nothing unchecked', async () => {
   const gate = new Cluster().server();
   gate.local.start();
-  const sent: string[] = [];
-  Object.assign(gate.replica, {
-    state: { callerOf: () => null },
-    execute: (bytes: Uint8Array) => sent.push(decodeCommand(bytes).op),
-  });
-  const access = new NativeAccess(gate, {});
-  assert.not.ok(access.mayBegin({ type: 'setPolicy', id: 1, text: 'voters=1' }, null));
-  // The session of a client with the secret, and none.
-  for (const tag of [{ session: 1, sequence: 1, acknowledgedBelow: 1 }, null]) {
-    const command = { op: 'changeAuth', tag, change: grant } as const;
-    access.execute(command, encodeCommand(command), () => undefined);
-  }
-  assert.equal(sent, ['registerCaller']);
+  gate.replica.readKeys = () => undefined;
+  const calls = [setPolicy, inSession(1), makeRoot, batched(4, 'openSession')];
+  const sent = ['registerCaller', 'registerCaller', 'SESSION_EXPIRED'];
+  assert.equal(await passedOn(gate, {}, ...calls), sent);
 });
 
 test('a server that is behind accepts a new token and a new permission', () => {

@@ -57,8 +57,9 @@ export class GrpcClient {
     return this.#client.makeServerStreamRequest(...method(name), request, this.metadata);
   }
 
-  pipeline(): grpc.ClientDuplexStream<object, Message> {
-    return this.#client.makeBidiStreamRequest(...method('AppendPipeline'));
+  /** Makes a call with many requests. */
+  pipeline(name = 'AppendPipeline'): grpc.ClientDuplexStream<object, Message> {
+    return this.#client.makeBidiStreamRequest(...method(name));
   }
 }
 

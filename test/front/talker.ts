@@ -1,43 +1,38 @@
 /**
- * A client of the native front for tests: it speaks in frames, to a cluster in memory.
+ * A client of Batch for tests, at a cluster in memory.
  */
 
-import type { NativeFrontOptions } from '../../src/front/native/native-options.js';
-import type { SessionTag } from '../../src/machine/commands/session-tag.js';
-import { decodeReply, encodeRequest } from '../../src/wire/client/client-codec.js';
-import type { ClientReply, ClientRequest } from '../../src/wire/client/client-messages.js';
+import type { ErrorInfo } from '../../src/base/errors.js';
+import type { QuorateOptions } from '../../src/front/quorate/quorate-api.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 import { type MemoryStream, streamPair } from '../client/memory-stream.js';
 import { VirtualClock } from '../client/virtual-clock.js';
+import { rootClient } from './api-front.js';
+import { type BatchCall, BatchLine, call } from './batch-line.js';
 
-/** A client that speaks in frames, and all it was told. */
-export class Talker {
-  readonly clock = new VirtualClock();
+/** A client with a session, and its cluster. */
+export class Talker extends BatchLine {
+  readonly clock: VirtualClock;
   readonly cluster: MemoryCluster;
   readonly near: MemoryStream;
   readonly far: MemoryStream;
-  /** All it was told but `welcome` and `shown`. */
-  readonly replies: ClientReply[] = [];
-  welcome: ClientReply | null = null;
-  /** The last log entry that it may have seen the effect of. */
-  shownIndex = 0;
-  closed: string | null = null;
+  readonly session: number;
+  #sequence = 0;
 
-  constructor(options: NativeFrontOptions = {}, addresses: readonly string[] = ['a:1', 'b:1']) {
-    this.cluster = new MemoryCluster(this.clock, addresses, options);
-    [this.near, this.far] = streamPair(this.clock);
-    this.near.onFrames((frames) => {
-      for (const reply of frames.map(decodeReply)) {
-        if (reply.type === 'shown') this.shownIndex = reply.index;
-        else if (reply.type === 'welcome') this.welcome = reply;
-        else this.replies.push(reply);
-      }
-    });
-    this.near.onClose((reason) => {
-      this.closed = reason;
-    });
-    this.front.accept(this.far);
+  constructor(
+    options: Partial<QuorateOptions> = {},
+    addresses: readonly string[] = ['a:1', 'b:1'],
+    client = rootClient,
+  ) {
+    const clock = new VirtualClock();
+    const [near, far] = streamPair(clock);
+    super(near);
+    [this.clock, this.near, this.far] = [clock, near, far];
+    this.cluster = new MemoryCluster(clock, addresses, options);
+    this.replica.execute(encodeCommand({ op: 'registerSession' }), () => undefined);
+    this.session = this.cluster.machine.appliedIndex;
+    this.front.accept(far, client);
   }
 
   get front() {
@@ -54,50 +49,37 @@ export class Talker {
     return server;
   }
 
-  /** Comes to the same server now, and says this; what it is told. */
-  anotherClient(requests: readonly ClientRequest[] = []): readonly ClientReply[] {
-    const replies: ClientReply[] = [];
+  /** Comes to the same server now, and says this. */
+  anotherClient(...calls: BatchCall[]): BatchLine {
     const [near, far] = streamPair(this.clock);
-    near.onFrames((frames) => {
-      replies.push(...repliesIn(frames));
-    });
+    const line = new BatchLine(near);
     this.front.accept(far);
-    if (requests.length > 0) near.send(requests.map(encodeRequest));
-    return replies;
+    if (calls.length > 0) line.say(...calls);
+    return line;
   }
 
-  say(...requests: ClientRequest[]): void {
-    this.near.send(requests.map(encodeRequest));
+  /** Makes a write the next one of the session. */
+  inSession(write: BatchCall): BatchCall {
+    return { ...write, session: this.session, sequence: ++this.#sequence, acknowledgedBelow: 1 };
   }
 
-  append(id: number, ...records: string[]): ClientRequest {
-    const bytes = records.map((record) => new TextEncoder().encode(record));
-    const tag: SessionTag | null = null;
-    const command = encodeCommand({ op: 'append', tag, stream: 'log', records: bytes });
-    return { type: 'command', id, command };
+  append(id: number, ...records: string[]): BatchCall {
+    return this.inSession(call(id, 'append', { records: records.map((one) => Buffer.from(one)) }));
   }
 
   async settle(): Promise<void> {
     await this.clock.pass(1);
   }
 
-  /** The codes of all errors, by id. */
-  errors(): [number, string][] {
-    return this.replies.flatMap((reply) =>
-      reply.type === 'refused' ? [[reply.id, reply.error.code] as [number, string]] : [],
-    );
+  /** Says this. @returns the results that have come since the last time */
+  async exchange(...calls: BatchCall[]) {
+    if (calls.length > 0) this.say(...calls);
+    await this.clock.pass(2);
+    return this.results.splice(0);
   }
 }
 
-/** What frames say to a client, but for what only its library hears: where it is, and how new that
- * is. */
-export function repliesIn(frames: readonly Uint8Array[]): readonly ClientReply[] {
-  return frames.map(decodeReply).filter(({ type }) => type !== 'welcome' && type !== 'shown');
-}
-
-/** The sequences of all records that it was told. */
-export function recordsReported(talker: Talker): number[] {
-  return talker.replies.flatMap((reply) =>
-    reply.type === 'records' ? reply.records.map((record) => record.seq) : [],
-  );
+/** The message that sends a client away, as the client decodes it. */
+export function goAwayOf(error: ErrorInfo, addresses: readonly string[]) {
+  return { error: { expected: null, retryAfterMillis: null, leader: null, ...error }, addresses };
 }

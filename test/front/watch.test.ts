@@ -1,35 +1,22 @@
 /**
- * Watches at the front, spoken to in frames: ids and limits, a client that takes nothing, progress,
- * and the end of a stream.
+ * Watches in a batch: ids and limits, a client that takes nothing, progress, and the end of a
+ * stream.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeRequest } from '../../src/wire/client/client-codec.js';
-import type { ClientReply, ClientRequest } from '../../src/wire/client/client-messages.js';
-import { MemoryCluster } from '../client/memory-cluster.js';
-import { type MemoryStream, streamPair } from '../client/memory-stream.js';
-import { VirtualClock } from '../client/virtual-clock.js';
-import { repliesIn } from './talker.js';
+import type { WatchRequest } from '../../src/generated/quorate/v1/quorate.js';
+import type { WatchListener } from '../../src/replica/api.js';
+import { type BatchCall, call } from './batch-line.js';
+import { Talker } from './talker.js';
 
-class Stage {
-  readonly clock = new VirtualClock();
-  readonly cluster = new MemoryCluster(this.clock, ['a:1'], { watchesMax: 3 });
+const key = Buffer.from('k');
+
+class Stage extends Talker {
   readonly writer = this.cluster.client();
-  readonly near: MemoryStream;
-  readonly far: MemoryStream;
-  readonly #replies: ClientReply[] = [];
-  /** Messages that came. */
-  frames = 0;
 
   constructor() {
-    [this.near, this.far] = streamPair(this.clock);
-    this.near.onFrames((frames) => {
-      const replies = repliesIn(frames);
-      this.frames += replies.length;
-      this.#replies.push(...replies);
-    });
-    this.cluster.servers.get('a:1')?.front.accept(this.far);
+    super({ watchesMax: 3 }, ['a:1']);
   }
 
   async put(value: string): Promise<void> {
@@ -37,75 +24,95 @@ class Stage {
   }
 
   /** Says something. @returns all that was told since the last time, in short. */
-  async say(...requests: ClientRequest[]): Promise<string[]> {
-    if (requests.length > 0) this.near.send(requests.map(encodeRequest));
-    await this.clock.pass(2);
-    return this.#replies.splice(0).flatMap((reply) => {
-      if (reply.type === 'watchedAlike') {
-        return [reply.id, ...reply.others].map((id) => `${id}: ${reply.revision}`);
-      }
-      if (reply.type === 'refused') return `${reply.id}: ${reply.error.code}`;
-      if (reply.type === 'progress') return `up to ${reply.revision} but ${reply.behind}`;
-      if (reply.type !== 'watched') return reply.type;
-      return `${reply.id}: ${reply.revision}`;
+  async told(...calls: BatchCall[]): Promise<string[]> {
+    return (await this.exchange(...calls)).flatMap(({ id, error, response }) => {
+      if (error !== null) return `${id}: ${error.code}`;
+      const { revision, changes } = response;
+      // The first message confirms the request.
+      if (revision === 0) return [];
+      return `${id}: ${changes.length === 0 ? 'up to ' : ''}${revision}`;
     });
   }
 }
 
-function watch(id: number, credit = 1_000_000): ClientRequest {
-  const keys = { key: Buffer.from('k'), end: null };
-  return { type: 'watch', id, ...keys, revision: 1, only: null, previous: false, credit };
+function watch(id: number, more: Partial<WatchRequest> = {}, credit = 1_000_000): BatchCall {
+  return call(id, 'watch', { key, fromRevision: 1, ...more }, { credit });
 }
 
 test('a watch has an id of its own, and there are no more than allowed', async () => {
   const stage = new Stage();
   await stage.put('1');
-  const reported = await stage.say(watch(1), watch(1), watch(2), watch(3), watch(4));
+  const reported = await stage.told(watch(1), watch(1), watch(2), watch(3), watch(4));
   assert.equal(reported.sort(), ['1: 2', '1: BAD_REQUEST', '2: 2', '3: 2', '4: OVERLOADED']);
-  assert.equal(await stage.say({ type: 'cancel', id: 2 }, watch(5)), ['5: 2']);
+  assert.equal(await stage.told({ id: 2, cancel: true }, watch(5)), ['5: 2']);
   await stage.put('2');
-  assert.equal((await stage.say()).sort(), ['1: 3', '3: 3', '5: 3']);
+  assert.equal((await stage.told()).sort(), ['1: 3', '3: 3', '5: 3']);
 });
 
 test('a change is sent to a client once, whatever the number of its watches', async () => {
   const stage = new Stage();
-  await stage.say(watch(1), watch(2), watch(3));
-  const before = stage.frames;
+  await stage.told(watch(1), watch(2), watch(3));
+  const before = stage.sentResults;
   await stage.put('1');
-  assert.equal(await stage.say(), ['1: 2', '2: 2', '3: 2']);
-  assert.is(stage.frames - before, 1);
+  assert.equal(await stage.told(), ['1: 2', '2: 2', '3: 2']);
+  assert.is(stage.sentResults - before, 1);
   // What is not alike is told apart.
-  const previous: ClientRequest = { ...watch(4), previous: true } as ClientRequest;
-  await stage.say({ type: 'cancel', id: 2 }, previous);
+  await stage.told({ id: 2, cancel: true }, watch(4, { previous: true }));
   await stage.put('2');
-  assert.equal((await stage.say()).sort(), ['1: 3', '3: 3', '4: 3']);
+  const results = await stage.exchange();
+  const previous = results.map(({ id, response }) => `${id}: ${response.changes[0].previous?.version}`);
+  assert.equal(previous.sort(), ['1: undefined', '3: undefined', '4: 1']);
 });
 
 test('a client that takes nothing costs nothing, and then is told all', async () => {
   const stage = new Stage();
-  assert.equal(await stage.say(watch(1), watch(2, 1)), []);
+  assert.equal(await stage.told(watch(1), watch(2, {}, 1)), []);
   stage.far.space = 0;
   for (const value of ['1', '2', '3']) await stage.put(value);
-  assert.equal(await stage.say(), []);
+  assert.equal(await stage.told(), []);
   stage.far.drain();
-  const reported = await stage.say();
-  assert.equal(
-    reported.filter((line) => line.startsWith('1')),
-    ['1: 2', '1: 3', '1: 4'],
-  );
-  assert.equal(
-    reported.filter((line) => line.startsWith('2')),
-    ['2: 2'],
-  );
-  assert.equal(await stage.say({ type: 'progress', id: 9 }), ['up to 4 but 2']);
-  const more: ClientRequest = { type: 'credit', id: 2, amount: 1000 };
-  assert.equal(await stage.say(more), ['2: 3', '2: 4']);
-  assert.equal(await stage.say({ type: 'progress', id: 10 }), ['up to 4 but ']);
+  assert.equal((await stage.told()).sort(), ['1: 2', '1: 3', '1: 4', '2: 2']);
+  assert.equal(await stage.told({ id: 2, credit: 1000 }), ['2: 3', '2: 4']);
+});
+
+test('progress is reported to a watch that has all changes, and to no other', async () => {
+  const stage = new Stage();
+  const often = { progressMillis: 100 };
+  await stage.told(watch(1, often), watch(2, often, 1), watch(3));
+  for (const value of ['1', '2']) await stage.put(value);
+  await stage.told();
+  await stage.clock.pass(100);
+  assert.equal(await stage.told(), ['1: up to 3']);
+  assert.equal(await stage.told({ id: 2, credit: 1000 }), ['2: 3']);
+  await stage.clock.pass(100);
+  assert.equal(await stage.told(), ['1: up to 3', '2: up to 3']);
+});
+
+test('no progress is reported to a watch that is behind, ahead, or within a revision', async () => {
+  const stage = new Stage();
+  const listeners: WatchListener[] = [];
+  const { watches } = stage.replica;
+  let behind = [1];
+  stage.replica.watches = (listener) => {
+    listeners.push(listener);
+    return Object.assign(watches(listener), { progress: () => ({ revision: 5, behind }) });
+  };
+  const often = { progressMillis: 100 };
+  await stage.told(watch(1, often), watch(2, { ...often, fromRevision: 7 }), watch(3, often));
+  const next = async (): Promise<string[]> => {
+    await stage.clock.pass(100);
+    return stage.told();
+  };
+  assert.equal(await next(), ['3: up to 5']);
+  behind = [];
+  const pair = { key, value: key, createRevision: 6, modRevision: 6, version: 1, lease: 0 };
+  listeners[0]?.reported(3, { revision: 6, rows: [{ kind: 'put', pair }], more: true });
+  assert.equal(await next(), ['3: 6', '1: up to 5']);
 });
 
 test('with its stream a watch has ended', async () => {
   const stage = new Stage();
-  await stage.say(watch(1));
+  await stage.told(watch(1));
   const { keyChanges } = stage.cluster.machine;
   stage.far.end('connection reset');
   await stage.clock.pass(10);

@@ -1,32 +1,28 @@
 /**
  * Valid and nearly valid inputs for the detection of protocols, the handshakes, ZooKeeper's
- * protocol and the native protocol.
+ * protocol and Batch.
  */
 
 import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
-import * as fc from 'fast-check';
+import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
+import { encode } from '../../src/grpc/protobuf.js';
 import {
   clientProtocol,
   clientTls,
   offerOf,
 } from '../../src/transport/clients/client-encryption.js';
-import { frameKind, frameOf } from '../../src/transport/streams/framing.js';
-import { encodeRequest } from '../../src/wire/client/client-codec.js';
-import { encodeCommand } from '../../src/wire/log/command-codec.js';
-import { command } from '../wire/arbitraries.js';
-import { request } from '../wire/client-arbitraries.js';
 import { RandomRequests } from '../zookeeper/random-requests.js';
 import { helloFrame } from '../zookeeper/zk-client.js';
 import { type Request, sized, encodeRequest as zkFrame } from '../zookeeper/zk-codec.js';
 import { type Chance, joined } from './chance.js';
-import { http2Start } from './http-inputs.js';
+import { batched, http2Start, requestBytes } from './http-inputs.js';
 
 /** How a client of the library connects to a cluster without a secret. */
-export const nativeTls = {
+export const keyedTls = {
   ...clientTls,
   ALPNProtocols: [clientProtocol],
-  pskCallback: () => offerOf('fuzz', null),
+  pskCallback: () => offerOf(null),
 };
 
 /** The first bytes that a client of TLS sends. */
@@ -36,7 +32,7 @@ function helloOf(options: object): Promise<Uint8Array> {
   });
 }
 
-const hellos = await Promise.all([nativeTls, { ALPNProtocols: ['h2'] }, {}].map(helloOf));
+const hellos = await Promise.all([keyedTls, { ALPNProtocols: ['h2'] }, {}].map(helloOf));
 const negotiation = '\x13/multistream/1.0.0\n\x07/noise\n';
 const words =
   'conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchs';
@@ -92,17 +88,25 @@ export function saslInput(chance: Chance): Uint8Array {
   return session(chance, [{ op: 'sasl', data: '' }, proof, { op: 'whoAmI' }]);
 }
 
-/** Frames of the native protocol. @param session the id of a new session, or 0 */
-export function nativeInput(chance: Chance, _token: string, session: number): Uint8Array {
-  const seed = chance.uint32();
-  const commands = fc.sample(command, { seed, numRuns: 8 }).map((one, id) => {
-    // A command that cannot be read does not use up its number, so a valid one follows it.
-    const tag = { session, sequence: 1 + (id >> 1), acknowledgedBelow: 1 };
-    const bytes = encodeCommand('tag' in one ? { ...one, tag } : one);
-    return { type: 'command', id, command: id % 2 === 0 ? chance.damaged(bytes) : bytes } as const;
+const writes =
+  /^(Append|Trim|SetRetention|Seal|OpenView|Delete|Acknowledge|Retry|Consume|Put|Add|Txn|Compact|Skip|Grant|Revoke|Unlock|Proclaim|ChangeAuth)/;
+
+/** A message of Batch. @param session the id of a new session, or 0 */
+export function batchInput(chance: Chance, _token: string, session: number): Uint8Array {
+  let sequence = 0;
+  const calls = Array.from({ length: 20 }, (_, at) => {
+    const path = chance.pick(batched);
+    const method = path.split('/')[1] as string;
+    const request = chance.damaged(requestBytes(chance, path), 8);
+    const call = { id: at + 1, method, request, credit: chance.pick([0, 1, 1e6]) };
+    if (chance.oneIn(10)) return [call, { id: call.id, credit: 1e6, cancel: chance.oneIn(2) }];
+    if (!writes.test(method) || chance.oneIn(3)) return [call];
+    // A write that is rejected does not use up its number, so a skip follows it. Some numbers are
+    // those of earlier writes, with other methods.
+    const number = chance.oneIn(4) ? 1 + chance.below(sequence + 1) : ++sequence;
+    const write = { ...call, session, sequence: number, acknowledgedBelow: 1 };
+    return [write, { ...write, skip: true }];
   });
-  const frames = [...commands, ...fc.sample(request, { seed, numRuns: 12 })].map((one) => {
-    return chance.damaged(frameOf(frameKind.data, chance.damaged(encodeRequest(one), 15)), 60);
-  });
-  return joined(...frames);
+  const seenIndex = chance.oneIn(20) ? 2 ** 53 - 1 : 0;
+  return chance.damaged(encode(BatchRequest, { calls: calls.flat(), seenIndex }), 10);
 }

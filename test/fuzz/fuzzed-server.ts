@@ -6,28 +6,26 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { get } from 'node:http';
-import { connect, type Socket } from 'node:net';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { Authority } from '../../src/server/auth/authority.js';
 import { writeNewSecret } from '../../src/server/secret-file.js';
-import { FrameReader, frameKind, frameOf } from '../../src/transport/streams/framing.js';
-import { decodeReply, encodeRequest } from '../../src/wire/client/client-codec.js';
-import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { residentMiB } from '../bench/process-cost.js';
 import { freePort } from '../process/free-port.js';
 import { type ServerProcess, Servers, within } from '../process/servers.js';
-import { nativeTls } from './binary-inputs.js';
+import { exchangeBatch } from './batch-exchange.js';
+import { keyedTls } from './binary-inputs.js';
 import type { Chance } from './chance.js';
 
 /** `open`: anyone may do everything. `users`: authentication is on. `secret`: it has both. */
 export type Protection = 'open' | 'users' | 'secret';
 
-/** How an input is sent: to the server's port, to that for metrics, or inside the native TLS. */
-export type Way = 'plain' | 'metrics' | 'native';
+/** How an input is sent: to the server's port, to that for metrics, or as a message of Batch. */
+export type Way = 'plain' | 'metrics' | 'batch';
 
-/** Makes an input. It gets a valid token, and for the way `native` the id of a session. */
+/** Makes an input. It gets a valid token, and for the way `batch` the id of a session. */
 export type Input = (chance: Chance, token: string, session: number) => Uint8Array;
 
 /** The server ends when its heap exceeds the first limit. The second includes buffers. MiB. */
@@ -80,10 +78,16 @@ export class FuzzedServer {
     // Many addresses get past the limits for one host. Only Linux has them.
     const last = 1 + chance.below(process.platform === 'linux' ? 250 : 1);
     const to = { host: '127.0.0.1', port, localAddress: `127.0.0.${last}`, noDelay: true };
-    const socket: Socket = way === 'native' ? connectTls({ ...to, ...nativeTls }) : connect(to);
+    if (way === 'batch') {
+      const socket = connectTls({ ...to, ...keyedTls });
+      const login = chance.oneIn(4) ? null : this.token;
+      const ended = exchangeBatch(socket, login, (id) => inputOf(chance, this.token, id));
+      return within(hangMillis, 'the server ends a batch', ended).finally(() => socket.destroy());
+    }
+    const socket = connect(to);
     let answer = Buffer.alloc(0);
-    const send = async (session: number): Promise<void> => {
-      const input = inputOf(chance, this.token, session);
+    const send = async (): Promise<void> => {
+      const input = inputOf(chance, this.token, 0);
       const cut = chance.oneIn(3) ? chance.below(input.length) : input.length;
       socket.write(input.subarray(0, cut));
       await setTimeout(1);
@@ -102,8 +106,7 @@ export class FuzzedServer {
     socket.on('error', () => undefined);
     const closed = new Promise<Buffer>((done, fail) => {
       socket.once('close', () => done(answer));
-      if (way === 'native') openSession(socket, (session) => void send(session).catch(fail));
-      else socket.once('connect', () => void send(0).catch(fail));
+      socket.once('connect', () => void send().catch(fail));
     });
     const ended = within(hangMillis, 'the server closes a connection', closed);
     return ended.finally(() => socket.destroy());
@@ -154,20 +157,4 @@ export class FuzzedServer {
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
     return (await response.json()) as { token: string };
   }
-}
-
-/** Asks for a session of the native protocol. `then` gets its id, or 0 if it is refused. */
-function openSession(socket: Socket, then: (session: number) => void): void {
-  const command = encodeCommand({ op: 'registerSession' });
-  socket.write(frameOf(frameKind.data, encodeRequest({ type: 'command', id: 1, command })));
-  const frames = (all: readonly Uint8Array[]): void => {
-    const answer = all.map(decodeReply).find(({ id }) => id === 1);
-    if (answer === undefined) return;
-    socket.off('data', read);
-    const reply = answer.type === 'commandReply' ? answer.reply : null;
-    then(reply?.kind === 'session' ? reply.session : 0);
-  };
-  const reader = new FrameReader(1 << 20, { frames, signal: () => undefined });
-  const read = (bytes: Buffer): void => void reader.read(bytes);
-  socket.on('data', read);
 }

@@ -40,7 +40,7 @@ const secondReply = /^.{41,}\0\0\0\x02\0\0\0/s;
 export const fuzzers: Readonly<Record<string, Remote | Local>> = {
   detection: { input: binary.startInput, deep: /^\w\w/, servers: all },
   handshakes: { input: binary.handshakeInput, deep: /noise\n.{99}/s, servers: all },
-  native: { input: binary.nativeInput, deep: /.{500}/s, ways: ['native'] },
+  batch: { input: binary.batchInput, deep: /.{500}/s, ways: ['batch'] },
   http1: { input: http.http1Input, deep: succeeded, ways: ['plain', 'plain', 'metrics'] },
   json: { input: http.jsonInput, deep: succeeded },
   console: { input: http.consoleInput, deep: succeeded },

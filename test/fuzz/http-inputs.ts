@@ -31,7 +31,8 @@ const methods = new Map<string, Method>(
     .flatMap(([service, all]) => Object.entries(all).map(([n, one]) => [`${service}/${n}`, one])),
 );
 const methodList = [...methods];
-const batched = methodList.flatMap(([path, method]) =>
+/** The paths of the methods that a batch can carry. */
+export const batched = methodList.flatMap(([path, method]) =>
   path.startsWith('quorate.') && 'handle' in method ? [path] : [],
 );
 const jsonPaths = apis.flatMap((api) => Object.entries(api.jsonPaths));
@@ -55,7 +56,7 @@ function requestOf(path: string): DescMessage {
 }
 
 /** A valid request of a method. */
-function requestBytes(chance: Chance, path: string): Uint8Array {
+export function requestBytes(chance: Chance, path: string): Uint8Array {
   const type = requestOf(path);
   return bytesOf(type, messageOf(chance, type), { bytesAs: 'base64', isStrict: true });
 }

@@ -13,11 +13,12 @@ import { etcdApi } from '../../src/front/etcd/etcd-api.js';
 import type { Api, Backend } from '../../src/front/grpc/api.js';
 import { quorateApi } from '../../src/front/quorate/quorate-api.js';
 import type { Method } from '../../src/grpc/methods.js';
+import { decode } from '../../src/grpc/protobuf.js';
 import { nodeClock as clock } from '../../src/transport/api/node-clock.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
-import { callGrpc, callNative, nativeStream } from '../access/callers.js';
+import { callBatch, callGrpc, jsonOf, openBatch, requestBytes } from '../access/callers.js';
 import * as operations from '../access/operations.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
+import { call } from '../front/batch-line.js';
 import { sample } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
@@ -27,14 +28,17 @@ import { within } from './servers.js';
 const grpcBytes = 1_570_000;
 const zooKeeperBytes = 1_048_000;
 
-/** The limits of the fields of the native protocol. Its encoder enforces them. */
-const nativeBytes = [commandBytesMax - 1024, keyBytesMax, 2 ** 16 - 1, 4096, 255, 128, 1];
+/** The limits of the fields in a batch: of commands, keys, the policy, and several names. */
+const batchBytes = [commandBytesMax - 1024, 255, keyBytesMax, 4096, 128];
+
+const backend = {
+  gate: { logins: {} },
+  replica: { onAuthChanged: () => {} },
+  clock,
+} as unknown as Backend;
 
 /** These answer only when their name has data, so a later request shows that they were read. */
-const waiting = ['Observe', 'Follow', 'awaitGroup', 'watch', 'follow', 'followPrefix'];
-
-/** These fields say what a request is. */
-const tags = ['op', 'type', 'kind', 'consistency', 'sortBy'];
+const waiting = ['Observe', 'Follow', 'FollowPrefix', 'AwaitGroup'];
 
 /** Returns a value in which one text, or one array of bytes, has this length. */
 type Variant<T = unknown> = (bytes: number) => T;
@@ -50,7 +54,8 @@ function enlargementsOf(value: unknown): readonly Variant[] {
     return value.length === 0 ? [] : [repeated, ...ofItem];
   }
   return Object.entries(value).flatMap(([name, field]) => {
-    const ofField = tags.includes(name) ? [] : enlargementsOf(field);
+    // These fields say what a request of ZooKeeper is.
+    const ofField = name === 'op' || name === 'type' ? [] : enlargementsOf(field);
     return ofField.map((enlarged) => (bytes: number) => ({ ...value, [name]: enlarged(bytes) }));
   });
 }
@@ -70,59 +75,39 @@ function answered(name: string, call: Promise<unknown>): Promise<unknown> {
 /** Sends JSON, or a GET without a body. It uses a new connection: on a busy machine, `fetch` reuses
  * one that the server is closing as idle. */
 export function sendHttp(address: string, path: string, body?: object) {
-  const inBase64 = function (this: Record<string, unknown>, name: string, part: unknown) {
-    const given = this[name];
-    return given instanceof Uint8Array ? Buffer.from(given).toString('base64') : part;
-  };
   const headers = { 'content-type': 'application/json' };
   const options = { agent: false, ...(body && { method: 'POST', headers }) };
   return new Promise<http.IncomingMessage>((resolve, reject) => {
     const request = http.request(`http://${address}${path}`, options, resolve);
-    request.on('error', reject).end(body && JSON.stringify(body, inBase64));
+    request.on('error', reject).end(body && jsonOf(body));
   });
 }
 
-/** The native protocol. */
-export async function sendEveryNativeRequest(address: string): Promise<void> {
-  await using stream = await nativeStream(address, undefined);
-  const send = (name: string, request: object): Promise<unknown> => {
-    if (!waiting.includes(name)) return callNative(address, undefined, request);
-    stream.post({ ...request, id: ++lastId } as never);
-    return stream.ask({ type: 'progress' });
+/** quorate.v1 in a batch, and its writes also in a session. */
+export async function sendEveryBatchedRequest(address: string): Promise<void> {
+  const service = quorateApi(backend, { log: silentLog }).services['quorate.v1.Quorate'] ?? {};
+  const send = async (method: string, request: Uint8Array, isWrite: boolean): Promise<void> => {
+    if (!waiting.includes(method)) {
+      await callBatch(address, undefined, { method, request }, isWrite);
+      return;
+    }
+    await using line = await openBatch(address, undefined);
+    line.say({ id: 1, method, request, credit: 1000 });
+    await line.ask(call(0, 'status'));
+    line.say({ id: 1, cancel: true });
   };
-  // Above those of `ask`.
-  let lastId = 1000;
-  const tables = { type: operations.nativeRequests, op: operations.nativeCommands };
-  for (const [field, table] of Object.entries(tables)) {
-    for (const [name, [, request]] of Object.entries(table)) {
-      for (const variant of variantsOf({ ...request, [field]: name })) {
-        await answered(
-          name,
-          sendLargest(variant, (largest) => send(name, largest)),
-        );
+  for (const [name, method] of Object.entries(service)) {
+    const request = operations.quorateMethods[name]?.[1] ?? assert.unreachable(name) ?? {};
+    for (const variant of 'handle' in method ? variantsOf(request) : []) {
+      for (const bytes of sample(batchBytes.slice(0, 2), batchBytes)) {
+        await answered(name, send(name, requestBytes(name, variant(bytes)), 'write' in method));
       }
     }
   }
 }
 
-async function sendLargest(variant: Variant<object>, send: (request: object) => Promise<unknown>) {
-  for (const bytes of nativeBytes) {
-    try {
-      return await send(variant(bytes));
-    } catch (error) {
-      if (!(error instanceof WireError) || bytes === 1) throw error;
-    }
-  }
-  return null;
-}
-
 /** etcd's API and quorate.v1, by gRPC and as JSON. @param others methods that the caller sends */
 export async function sendEveryGrpcRequest(address: string, others: readonly string[]) {
-  const backend = {
-    gate: { logins: {} },
-    replica: { onAuthChanged: () => {} },
-    clock,
-  } as unknown as Backend;
   const apis: readonly (readonly [Api, typeof operations.etcdMethods])[] = [
     [quorateApi(backend, { log: silentLog }), operations.quorateMethods],
     [etcdApi(backend, {} as never), operations.etcdMethods],
@@ -135,11 +120,15 @@ export async function sendEveryGrpcRequest(address: string, others: readonly str
     request: object,
   ) => {
     const [, name = '', rest = ''] = /^(.*)\.([^.]*)$/.exec(path) ?? [];
+    const isOwn = path.startsWith('quorate.');
+    const message = isOwn
+      ? (decode(method.request, requestBytes(basename(path), request)) as object)
+      : request;
     if (waiting.includes(basename(path))) {
       const types = [method.request, method.response] as const;
-      return client.open(rest, types, { name, isUnary: true }).send(request);
+      return client.open(rest, types, { name, isUnary: true }).send(message);
     }
-    await answered(path, callGrpc(client, [path, method], request));
+    await answered(path, callGrpc(client, [path, method], message));
     if (json)
       await answered(
         json,

@@ -87,7 +87,7 @@ test('a frame of monstrous length ends the connection it came on and nothing els
   const unknownPeer = tls.connect({
     ...clientTls,
     port: leader.port,
-    pskCallback: () => offerOf('unknownPeer', null),
+    pskCallback: () => offerOf(null),
   });
   unknownPeer.on('error', () => undefined).resume();
   unknownPeer.write(monstrousHeader());

@@ -381,7 +381,7 @@ step('a large lease ends while clients watch its keys', async () => {
 });
 
 step('every other kind of request is answered', async () => {
-  await every.sendEveryNativeRequest(address);
+  await every.sendEveryBatchedRequest(address);
   await every.sendEveryGrpcRequest(address, ['Hash', 'HashKV', 'Snapshot']);
   await every.sendEveryZooKeeperRequest(address);
 });

@@ -7,8 +7,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { frameBytesMax } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
+import { WatchResponse } from '../../src/generated/quorate/v1/quorate.js';
+import { encode } from '../../src/grpc/protobuf.js';
 import { Machine } from '../../src/machine/machine.js';
-import { encodeReply } from '../../src/wire/client/client-codec.js';
 import type { WatchRequest } from '../../src/wire/client/client-messages.js';
 import { base } from '../machine/fixtures.js';
 import { put, remove, txn } from '../machine/key-ops.js';
@@ -101,10 +102,10 @@ test('trap 54: a large revision outlasts its compaction only for who is receivin
     while (machine.sweep());
   };
   pass(29_000);
-  client.watches.grant(1, 1e9);
+  client.grant(1, 1e9);
   pass(1000);
   assert.equal([slow.error, slow.changes.length], [null, 3000]);
-  client.watches.grant(2, 1e9);
+  client.grant(2, 1e9);
   const late = client.watch(3, 'a', request);
   const current = client.watch(4, 'a', { revision: machine.revision });
   stage.clock.settle();
@@ -175,10 +176,10 @@ test('who takes nothing is behind, costs its place alone, and goes on from there
   assert.is(quick.changes.length, 100);
   assert.is(slow.changes.length, 3);
   assert.equal(client.watches.progress(), { revision: 101, behind: [1] });
-  client.watches.grant(1, 300);
+  client.grant(1, 300);
   stage.clock.settle();
   assert.is(slow.changes.length, 10);
-  client.watches.grant(1, 1_000_000);
+  client.grant(1, 1_000_000);
   stage.clock.settle();
   assert.equal(slow.changes, quick.changes);
   assert.equal(client.watches.progress(), { revision: 101, behind: [] });
@@ -218,7 +219,7 @@ test('a slow watch that the history has left behind is told so', () => {
   for (let i = 0; i < 10; i++) stage.put('a', `${i}`);
   stage.clock.settle();
   stage.compact(8);
-  client.watches.grant(1, 1000);
+  client.grant(1, 1000);
   stage.clock.settle();
   assert.equal(words(slow), ['2 put a=0']);
   assert.equal([slow.error?.code, slow.error?.expected], ['COMPACTED', 8]);
@@ -236,15 +237,13 @@ test('trap 54: a revision too large for a message comes in parts, which all fit 
   stage.apply(put('e', most), put('e', most), remove('a..d'));
   for (let i = 0; i < 40; i++) {
     stage.clock.settle();
-    client.watches.grant(1, 500_000);
+    client.grant(1, 500_000);
   }
   assert.equal(live.changes, stage.expected(live.request));
   assert.equal(live.parts, [1, 2, 1, 1, 1, 1, 2, 4]);
-  const pair = { createRevision: 1, modRevision: 1, version: 1, lease: 0 };
-  const value = Buffer.from(most);
-  const row = { kind: 'put', pair: { key: Buffer.alloc(4096), value, ...pair } } as const;
-  const reply = { type: 'watched', id: 1, revision: 1, rows: [row], more: false } as const;
-  assert.ok(encodeReply(reply).length < frameBytesMax);
+  const pair = { createRevision: 1, modRevision: 1, version: 1 };
+  const changes = [{ key: { key: Buffer.alloc(4096), value: Buffer.from(most), ...pair } }];
+  assert.ok(encode(WatchResponse, { revision: 1, changes }).length < frameBytesMax);
 });
 
 /** Deletes 1,100 keys `k…` at once, and puts `z` in the same revision, while a key or range is
@@ -281,7 +280,7 @@ test('a watch that pauses in a large revision does not search its rest each time
   const slow = client.watch(1, '', { ...everything, credit: 1 });
   for (let part = 0; part < 10; part++) {
     stage.clock.settle();
-    client.watches.grant(1, 60_000);
+    client.grant(1, 60_000);
   }
   assert.equal([slow.changes.length, slow.parts.length], [puts.length, 10]);
   assert.ok(reads < 2.1 * puts.length, `${reads} reads`);
@@ -339,7 +338,7 @@ function play(seed: number): number {
     begin,
     (client) => client.block(),
     (client) => client.unblock(),
-    (client) => client.watches.grant(1 + rng.below(lastId), rng.below(400)),
+    (client) => client.grant(1 + rng.below(lastId), rng.below(400)),
     () => stage.clock.settle(),
     () => {
       const { revision, compactedRevision } = stage.machine.keyChanges;
@@ -354,7 +353,7 @@ function play(seed: number): number {
   }
   for (const client of clients) {
     client.unblock();
-    for (const id of client.notes.keys()) client.watches.grant(id, 1_000_000);
+    for (const id of client.notes.keys()) client.grant(id, 1_000_000);
   }
   stage.clock.settle();
   const notes = clients.flatMap((client) => [...client.notes.values()]);

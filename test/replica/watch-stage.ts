@@ -11,7 +11,7 @@ import type { Machine } from '../../src/machine/machine.js';
 import type { ClientWatches, WatchListener } from '../../src/replica/api.js';
 import { ReadHolds } from '../../src/replica/reads/read-holds.js';
 import { KeyWatches } from '../../src/replica/watches/key-watches.js';
-import type { WatchRequest, WatchRow } from '../../src/wire/client/client-messages.js';
+import { type WatchRequest, type WatchRow, watchedBytes } from '../../src/wire/client/client-messages.js';
 import { Bench, text } from '../machine/fixtures.js';
 import { HandClock } from './hand-clock.js';
 
@@ -46,7 +46,8 @@ export class Reported {
   readonly changes: PlainChange[] = [];
   readonly parts: number[] = [];
   error: ErrorInfo | null = null;
-  bytes = 0;
+  /** Bytes that it takes before it pauses. The last message may exceed them. */
+  credit = 0;
   /** The last revision that came whole. */
   #last = 0;
   /** The one that has not come to its end. */
@@ -64,6 +65,7 @@ export class Reported {
     assert.ok(revision > this.#last, 'a revision comes in two');
     this.#open.rows.push(...rows);
     this.parts.push(rows.length);
+    for (const row of rows) this.credit -= watchedBytes(row);
     if (more) return;
     for (const { kind, pair } of this.#open.rows) this.#add(revision, kind, pair);
     this.#open = null;
@@ -98,8 +100,8 @@ export class WatchingClient implements WatchListener {
     this.watches = all.of(this);
   }
 
-  mayReport(): boolean {
-    return !this.isBlocked;
+  mayReport(id: number): boolean {
+    return !this.isBlocked && (this.notes.get(id)?.credit ?? 0) > 0;
   }
 
   reported(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
@@ -113,12 +115,21 @@ export class WatchingClient implements WatchListener {
   }
 
   /** Begins a watch of `from`, or what `request` says. */
-  watch(id: number, from: string, request: Partial<WatchRequest> = {}): Reported {
-    const usual = { end: null, revision: 1, only: null, previous: false, credit: 1_000_000_000 };
+  watch(id: number, from: string, given: Partial<WatchRequest> & { credit?: number } = {}): Reported {
+    const { credit = 1_000_000_000, ...request } = given;
+    const usual = { end: null, revision: 1, only: null, previous: false };
     const reported = new Reported({ key: Buffer.from(from, 'latin1'), ...usual, ...request });
+    reported.credit = credit;
     this.notes.set(id, reported);
     assert.is(this.watches.watch(id, reported.request), null);
     return reported;
+  }
+
+  /** Lets a watch take this many more bytes. */
+  grant(id: number, bytes: number): void {
+    const note = this.notes.get(id);
+    if (note) note.credit += bytes;
+    this.watches.resume(id);
   }
 
   block(): void {

@@ -146,8 +146,8 @@ test('each protocol has traces through log and machine, at the leader and elsewh
       return `${system} ${span.name}${from} ${result}: ${stepsOf(span, spans)}`;
     });
     for (const line of [
-      'quorate quorate/readKeys OK 0: read index, read',
-      'quorate quorate/write OK 0: commit, apply',
+      'quorate quorate/Get OK 0: read index, read',
+      'quorate quorate/Put OK 0: commit, apply',
       'grpc etcdserverpb.KV/Put in 1111 OK 0: commit, apply',
       'grpc etcdserverpb.KV/Range in 2222 OK 0: read index, read',
       'grpc etcdserverpb.KV/Range OUT_OF_RANGE 0: read index, read',
@@ -180,7 +180,7 @@ test('a collector that never answers delays neither requests nor the stop', asyn
   for (let n = 0; n < 3; n++) await client.put('a', 'b');
   assert.is(await server.stop(), 0);
   assert.is(stage.received[0]?.head, '/v1/traces application/x-protobuf blue');
-  assert.match(stage.received.map(({ body }) => body).join(), 'quorate/write');
+  assert.match(stage.received.map(({ body }) => body).join(), 'quorate/Put');
 });
 
 soak('a collector that refuses spans causes one warning, and so does OTLP by gRPC', async () => {

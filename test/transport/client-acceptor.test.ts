@@ -70,7 +70,7 @@ function portOf(server: Server): number {
 
 /** A client of another make. */
 function unknownPeer(port: number, options: tls.ConnectionOptions = {}): tls.TLSSocket {
-  const pskCallback = () => offerOf('unknownPeer', null);
+  const pskCallback = () => offerOf(null);
   return tls.connect({ ...clientTls, port, pskCallback, ...options }).on('error', () => undefined);
 }
 
@@ -86,7 +86,7 @@ test('a flood from one host does not keep out a client of another', async () => 
   try {
     await within(once(flood.at(-1) as Socket, 'connect'), 'all of them', 20_000);
     await dialer.dial(`127.0.0.1:${port}`, AbortSignal.timeout(20_000));
-    const before = server.owner.clients.length;
+    const before = server.owner.connections;
     assert.ok(before < 200, `${before} of 400 were accepted before it`);
   } finally {
     for (const client of flood) client.destroy();
@@ -164,7 +164,7 @@ test("Nagle's algorithm is off at the client, at the server, and on a further po
 
 test('a session cannot be resumed: it would outlive its key', async () => {
   const server = await startServer('server', { secret });
-  const first = unknownPeer(portOf(server), { pskCallback: () => offerOf('one', secret) });
+  const first = unknownPeer(portOf(server), { pskCallback: () => offerOf(secret) });
   const [session] = (await within(once(first, 'session'), 'a session')) as [Buffer];
   first.destroy();
   const again = unknownPeer(portOf(server), { session, pskCallback: () => null });

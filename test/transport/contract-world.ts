@@ -3,7 +3,7 @@
  * suite, and how two peers are linked.
  */
 
-import type { ClientDialer, Transport } from '../../src/transport/api/transport.js';
+import type { Transport } from '../../src/transport/api/transport.js';
 import { bytes, Owner, within } from './transport-world.js';
 
 /** A server of the suite. */
@@ -18,10 +18,9 @@ export interface ContractWorld {
   create(name: string): Promise<Transport>;
   /** One at the address and with the key of another, which was stopped. */
   recreate(old: Transport): Promise<Transport>;
-  dialer(): ClientDialer;
   /** An address where nobody listens. */
   deadAddress(): Promise<string>;
-  /** Bytes that may wait on `forward` and `consensus`, and for a client. */
+  /** Bytes that may wait on `forward` and `consensus`. */
   readonly queueBytesMax: number;
   /** Stops everything that was created. */
   end(): Promise<void>;

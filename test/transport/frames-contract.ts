@@ -1,10 +1,9 @@
 /**
- * The part of the transport's contract about frames: between servers, and with clients.
+ * The part of the transport's contract about frames: between servers.
  */
 
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClientStream } from '../../src/transport/api/transport.js';
 import {
   type ContractWorld,
   down,
@@ -131,124 +130,6 @@ export function frameTests(test: Test, inWorld: InWorld): void {
       await within(a.transport.stop(), 'stop');
       await b.owner.until(() => b.owner.count(down(a)) === 1, 'link down');
       assert.equal(b.owner.texts('forward'), ['last words']);
-    }),
-  );
-}
-
-async function clientOf(world: ContractWorld): Promise<[Peer, ClientStream, ClientStream]> {
-  const server = await start(world, 'server');
-  const address = server.transport.addresses()[0] as string;
-  const stream = await within(world.dialer().dial(address, quick()), 'dial');
-  await server.owner.until(() => server.owner.clients.length === 1, 'the client');
-  return [server, stream, server.owner.clients[0] as ClientStream];
-}
-
-function collect(stream: ClientStream): { words: string[]; until(count: number): Promise<void> } {
-  const words: string[] = [];
-  let look = (): void => undefined;
-  stream.onFrames((frames) => {
-    for (const frame of frames) words.push(text(frame));
-    look();
-  });
-  return {
-    words,
-    until: (count) =>
-      within(
-        new Promise((resolve) => {
-          look = () => (words.length >= count ? resolve() : undefined);
-          look();
-        }),
-        `${count} frames`,
-      ),
-  };
-}
-
-/** Streams between a client and a server. */
-export function clientTests(test: Test, inWorld: InWorld): void {
-  test(
-    'a client and a server exchange frames in order',
-    inWorld(async (world) => {
-      const [, client, accepted] = await clientOf(world);
-      assert.ok(client.clientId.length > 0);
-      assert.is(accepted.clientId, client.clientId);
-      client.send([bytes('early')]);
-      const there = collect(accepted);
-      const here = collect(client);
-      for (let i = 0; i < 100; i++) assert.ok(client.send([bytes(`q${i}`)]));
-      await there.until(101);
-      assert.equal(there.words, ['early', ...Array.from({ length: 100 }, (_, i) => `q${i}`)]);
-      accepted.send([bytes('r1'), bytes('r2')]);
-      await here.until(2);
-      assert.equal(here.words, ['r1', 'r2']);
-    }),
-  );
-
-  test(
-    'closing sends what is queued, and both ends learn of it once',
-    inWorld(async (world) => {
-      const [, client, accepted] = await clientOf(world);
-      const there = collect(accepted);
-      const closes: string[] = [];
-      const closed = new Promise<void>((resolve) => {
-        accepted.onClose(() => {
-          closes.push('server');
-          resolve();
-        });
-      });
-      const closedHere = new Promise<void>((resolve) => {
-        client.onClose(() => {
-          closes.push('client');
-          resolve();
-        });
-      });
-      client.send([bytes('bye')]);
-      client.close();
-      client.close();
-      assert.is(client.send([bytes('late')]), false);
-      await within(Promise.all([closed, closedHere]), 'both closes');
-      assert.equal(there.words, ['bye']);
-      assert.equal(closes.sort(), ['client', 'server']);
-      assert.is(accepted.send([bytes('late')]), false);
-    }),
-  );
-
-  test(
-    'a client that is not read fills its queue, hears false, then of the drain',
-    inWorld(async (world) => {
-      const [, client, accepted] = await clientOf(world);
-      const frames = flood(world);
-      const drained = new Promise<void>((resolve) => client.onDrain(resolve));
-      const there = collect(accepted);
-      const taken = frames.filter((frame) => client.send([frame])).length;
-      assert.ok(taken < frames.length, 'nothing was refused');
-      await within(drained, 'drain');
-      await there.until(taken);
-      assert.equal(
-        there.words.map(Number),
-        Array.from({ length: taken }, (_, i) => i),
-      );
-      assert.ok(client.send([bytes('more')]));
-      await there.until(taken + 1);
-    }),
-  );
-
-  test(
-    'a server that stops closes its client streams',
-    inWorld(async (world) => {
-      const [server, client] = await clientOf(world);
-      const closed = new Promise<string>((resolve) => client.onClose(resolve));
-      await within(server.transport.stop(), 'stop');
-      assert.type(await within(closed, 'close'), 'string');
-    }),
-  );
-
-  test(
-    'a dial where nobody listens rejects in one line',
-    inWorld(async (world) => {
-      const address = await world.deadAddress();
-      const error = await rejection(world.dialer().dial(address, quick()));
-      assert.match(error.message, /refused/);
-      assert.not.match(error.message, /\n/);
     }),
   );
 }

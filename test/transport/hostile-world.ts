@@ -48,6 +48,7 @@ export async function startServer(
   const log = new CollectedLog();
   const privateKey = await generatePeerKey();
   const common = { privateKey, host: '127.0.0.1', port: 0, mdns: false, clusterName: 'test' };
+  const owner = new Owner(name);
   const transport = createTransport(
     {
       ...common,
@@ -55,9 +56,8 @@ export async function startServer(
       firstBytesMillisMax: options.handshakeMillisMax ?? handshakeMillisMax,
       ...options,
     },
-    { clock, log, seed: 1 },
+    { clock, log, seed: 1, http: owner.http },
   );
-  const owner = new Owner(name);
   await transport.start(owner);
   return { transport, owner, log };
 }

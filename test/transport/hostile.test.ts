@@ -9,8 +9,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import type { ClientStream } from '../../src/transport/api/transport.js';
-import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
 import { frameKind } from '../../src/transport/streams/framing.js';
 import {
   besiege,
@@ -23,7 +21,7 @@ import {
   rawConnection,
   startServer,
 } from './hostile-world.js';
-import { bytes, realClock, within } from './transport-world.js';
+import { bytes, within } from './transport-world.js';
 
 const test = suite('unknown peers on the port');
 
@@ -62,7 +60,7 @@ for (const [what, chunks] of badClients) {
       socket.write(tlsRecord);
       for (const chunk of chunks) socket.write(chunk);
       await within(ended, 'the end', handshakeMillisMax * 4);
-      assert.is(victim.owner.clients.length, 0);
+      assert.is(victim.owner.connections, 0);
     }),
   );
 }
@@ -291,32 +289,6 @@ test(
     assert.not.ok(victim.log.has('a copy of a data folder is in use'));
     await node.stop();
   }),
-);
-
-test(
-  'client streams over the limit of the server are refused',
-  besiege(
-    async (victim) => {
-      const dialer = createClientDialer({}, { clock: realClock });
-      const address = victim.transport.addresses()[0] as string;
-      const open = () => dialer.dial(address, AbortSignal.timeout(3000));
-      const closed = (stream: ClientStream) =>
-        new Promise<string>((resolve) => stream.onClose(resolve));
-      const streams = [await open(), await open(), await open()];
-      const isOver = Promise.race(streams.map(closed));
-      await within(closed(await open()), 'the end of the fourth', 3000);
-      assert.is(await Promise.race([isOver, 'none']), 'none');
-      // The third is one too many, and there for operators.
-      const limits = victim.owner.clients.map(({ clientsMax }) => clientsMax);
-      assert.equal(limits, [null, null, 2]);
-      streams[0]?.close();
-      await within(isOver, 'the end of the first', 3000);
-      await open();
-      await victim.owner.until(() => victim.owner.clients.length === 4, 'one in its place');
-      await dialer.stop();
-    },
-    { clientStreamsMax: 2, operatorStreamsMax: 1 },
-  ),
 );
 
 test.run();

@@ -6,9 +6,8 @@
 
 import { suite } from 'uvu';
 import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import type { ClientDialer, Transport } from '../../src/transport/api/transport.js';
+import type { Transport } from '../../src/transport/api/transport.js';
 import type { TransportOptions } from '../../src/transport/api/transport-options.js';
-import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
 import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
 import { freePort } from '../process/free-port.js';
 import type { ContractWorld } from './contract-world.js';
@@ -22,7 +21,6 @@ const queueBytesMax = 512 * 1024;
 function createWorld(cork: boolean): ContractWorld {
   const options = new Map<string, TransportOptions>();
   const transports: Transport[] = [];
-  const dialers: ClientDialer[] = [];
   const create = (of: TransportOptions): Transport => {
     const seed = transports.length;
     const transport = createTransport(of, { clock: realClock, log: new CollectedLog(), seed });
@@ -46,14 +44,9 @@ function createWorld(cork: boolean): ContractWorld {
         snapshotQueueBytesMax: queueBytesMax,
       }),
     recreate: async (old) => create(options.get(old.self) as TransportOptions),
-    dialer: () => {
-      const dialer = createClientDialer({ queueBytesMax }, { clock: realClock });
-      dialers.push(dialer);
-      return dialer;
-    },
     deadAddress: async () => `127.0.0.1:${await freePort()}`,
     end: async () => {
-      const stopped = [...dialers, ...transports].map((one) => one.stop());
+      const stopped = transports.map((one) => one.stop());
       await within(Promise.all(stopped), 'the end of the world');
     },
   };

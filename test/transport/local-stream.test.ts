@@ -4,22 +4,25 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
+import { encode } from '../../src/grpc/protobuf.js';
 import { localStreams } from '../../src/transport/api/local-stream.js';
-import { VirtualClock } from '../client/virtual-clock.js';
+import { call } from '../front/batch-line.js';
+import { Talker } from '../front/talker.js';
 
 test('a client has its frames for itself: the server has others', async () => {
-  const clock = new VirtualClock();
-  const [client, server] = localStreams(clock, 'client', 'a:1');
-  const memory = Uint8Array.of(1, 2, 3, 4);
-  const got = new Promise<readonly Uint8Array[]>((resolve) => client.onFrames(resolve));
-  server.send([memory.subarray(0, 1), memory.subarray(1, 3)]);
-  const frames = await clock.until(got);
-  assert.equal(
-    frames.map((frame) => [...frame]),
-    [[1], [2, 3]],
-  );
-  for (const { buffer } of frames) new Uint8Array(buffer).fill(0);
-  assert.equal([...memory], [1, 2, 3, 4]);
+  const talker = new Talker();
+  await talker.exchange(talker.append(1, 'kept'));
+  const [client, server] = localStreams(talker.clock, 'client');
+  const got: Uint8Array[] = [];
+  client.onFrames((frames) => got.push(...frames));
+  talker.front.accept(server);
+  client.send([encode(BatchRequest, { calls: [call(1, 'read')] })]);
+  await talker.settle();
+  assert.match(Buffer.concat(got).toString(), 'kept');
+  for (const { buffer } of got) new Uint8Array(buffer).fill(0);
+  const [again] = await talker.exchange(call(2, 'read'));
+  assert.is(Buffer.from(again?.response.records[0].data).toString(), 'kept');
 });
 
 test.run();

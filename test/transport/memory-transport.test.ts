@@ -3,7 +3,7 @@
  */
 
 import { suite } from 'uvu';
-import type { ClientDialer, Transport } from '../../src/transport/api/transport.js';
+import type { Transport } from '../../src/transport/api/transport.js';
 import type { ContractWorld } from './contract-world.js';
 import { MemoryNetwork } from './memory-transport.js';
 import { transportContract } from './transport-contract.js';
@@ -22,7 +22,6 @@ function createWorld(): ContractWorld {
     queueBytesMax,
   });
   const transports: Transport[] = [];
-  const dialers: ClientDialer[] = [];
   const create = (peer: string, address: string): Transport => {
     const transport = network.createTransport(peer, address);
     transports.push(transport);
@@ -32,14 +31,8 @@ function createWorld(): ContractWorld {
     queueBytesMax,
     create: async (name) => create(`peer-${name}`, `${name}:1`),
     recreate: async (old) => create(old.self, old.addresses()[0] as string),
-    dialer: () => {
-      const dialer = network.createClientDialer();
-      dialers.push(dialer);
-      return dialer;
-    },
     deadAddress: async () => 'nobody:1',
     end: async () => {
-      for (const dialer of dialers) await dialer.stop();
       for (const transport of transports) await transport.stop();
     },
   };

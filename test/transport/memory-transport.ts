@@ -1,6 +1,6 @@
 /**
  * A network in memory with the contract of src/transport/api/transport.ts, for tests of whoever is
- * based on it: links, handshakes, bounded queues, client streams, cuts and lost frames. Time is a
+ * based on it: links, handshakes, bounded queues, cuts and lost frames. Time is a
  * `Clock`, so a simulated one drives it without a socket or a thread. The same suite as for the
  * real transport (transport-contract.ts) holds it to the contract.
  */
@@ -9,8 +9,6 @@ import type { Clock, Timer } from '../../src/base/clock.js';
 import { type ErrorCode, QuorateError } from '../../src/base/errors.js';
 import type {
   Channel,
-  ClientDialer,
-  ClientStream,
   GossipSent,
   Handshake,
   LinkPath,
@@ -20,7 +18,6 @@ import type {
 } from '../../src/transport/api/transport.js';
 import { channels } from '../../src/transport/api/transport-options.js';
 import { GossipCount } from '../../src/transport/discovery/gossip-count.js';
-import { memoryStreamPair } from './memory-client-stream.js';
 import { FrameQueue } from './memory-queue.js';
 
 /** How a network of memory behaves. */
@@ -71,7 +68,6 @@ export class MemoryNetwork {
   loses: ((from: PeerId, to: PeerId, channel: Channel, frame: Uint8Array) => boolean) | null = null;
   readonly #transports = new Map<string, MemoryTransport>();
   readonly #cuts = new Set<string>();
-  #clients = 0;
 
   constructor(options: MemoryNetworkOptions) {
     this.options = { ...networkDefaults, ...options };
@@ -80,25 +76,6 @@ export class MemoryNetwork {
   /** A server's network at `address`; nobody finds it before its `start`. */
   createTransport(self: PeerId, address: string): Transport {
     return new MemoryTransport(this, self, address);
-  }
-
-  createClientDialer(): ClientDialer {
-    this.#clients += 1;
-    const clientId = `client-${this.#clients}`;
-    const streams = new Set<ClientStream>();
-    return {
-      dial: async (address) => {
-        const server = this.#transports.get(address);
-        if (server === undefined) throw failure(address, refusedConnection);
-        const ends = memoryStreamPair(this, { clientId, address });
-        streams.add(ends.client);
-        this.later(() => server.acceptClient(ends.server));
-        return ends.client;
-      },
-      stop: async () => {
-        for (const stream of streams) stream.close();
-      },
-    };
   }
 
   /** Ends the link between two, and keeps them apart until `heal`. */
@@ -147,7 +124,6 @@ class MemoryTransport implements Transport {
   readonly #kept = new Map<PeerId, { addresses: readonly string[]; timer: Timer | null }>();
   readonly #links = new Map<PeerId, MemoryLink>();
   readonly #queues = new Map<PeerId, Record<Channel, FrameQueue>>();
-  readonly #clients = new Set<ClientStream>();
   readonly #gossip = new GossipCount();
   #handlers: TransportHandlers | null = null;
   #flushing = false;
@@ -278,16 +254,6 @@ class MemoryTransport implements Transport {
       this.#network.later(() => link.other(this).#down(link));
       this.#down(link);
     }
-    for (const client of this.#clients) client.close();
-  }
-
-  acceptClient(stream: ClientStream): void {
-    if (this.#handlers === null) {
-      stream.close();
-      return;
-    }
-    this.#clients.add(stream);
-    this.#handlers.client(stream);
   }
 
   /** Ends the link on both sides. */

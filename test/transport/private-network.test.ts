@@ -243,7 +243,7 @@ test(
     assert.ok(Buffer.concat(recorded).length > openingBytes + 100);
     const { tookMillis } = await say(victim, [Buffer.concat(recorded)]);
     assert.ok(tookMillis < patience, `${tookMillis} ms`);
-    assert.is(victim.owner.clients.length, 1);
+    assert.is(victim.owner.connections, 1);
   }, closed),
 );
 

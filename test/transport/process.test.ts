@@ -120,6 +120,7 @@ test('a client keeps its stream to a server that is stalled for three seconds', 
     stream.onClose((reason) => closes.push(reason));
     child.process.kill('SIGSTOP');
     await new Promise((resolve) => setTimeout(resolve, 3000));
+    assert.ok(stream.silentMillis > 2900, `silent for ${stream.silentMillis} ms`);
     child.process.kill('SIGCONT');
     const echoed = new Promise<string>((resolve) => {
       stream.onFrames((frames) => resolve(text(frames[0] as Uint8Array)));
@@ -127,9 +128,8 @@ test('a client keeps its stream to a server that is stalled for three seconds', 
     stream.send([bytes('handshake')]);
     assert.is(await within(echoed, 'the echo'), 'handshake');
     assert.equal(closes, []);
-    const closed = new Promise<string>((resolve) => stream.onClose(resolve));
-    child.process.kill('SIGSTOP');
-    assert.match(await within(closed, 'the close', 8000), /nothing was heard/);
+    // The link of the client leaves a server by this figure.
+    assert.ok(stream.silentMillis < 1000, `silent for ${stream.silentMillis} ms`);
   } finally {
     child.process.kill('SIGCONT');
     await end(child);

@@ -9,7 +9,7 @@ import { plainHost } from '../../src/transport/addresses/socket-path.js';
 import { dialFault, secretFaults } from '../../src/transport/api/dial-fault.js';
 import { hiddenListener, listenFault } from '../../src/transport/api/listen-fault.js';
 import { generatePeerKey, peerIdOfKey } from '../../src/transport/api/peer-key.js';
-import { completeOptions } from '../../src/transport/api/transport-options.js';
+import { completeOptions, streamsFitting } from '../../src/transport/api/transport-options.js';
 import { serviceTag, sightedAddresses } from '../../src/transport/discovery/mdns.js';
 import { corkConnection } from '../../src/transport/patches/cork.js';
 import { within } from './transport-world.js';
@@ -32,7 +32,7 @@ test('what is no key is refused in one line', () => {
 test('what takes a socket fits into those that there are, and leaves some for others', () => {
   const given = { privateKey: new Uint8Array(0), host: '', port: 0, mdns: false, clusterName: '' };
   const usual = completeOptions(given);
-  assert.is(usual.clientStreamsMax, 1000);
+  assert.ok(streamsFitting(16_384, 32).clients >= 10_000);
   assert.equal(
     { ...completeOptions({ ...given, socketsMax: 4096 }), socketsMax: 0 },
     {
@@ -41,12 +41,13 @@ test('what takes a socket fits into those that there are, and leaves some for ot
     },
   );
   for (const socketsMax of [32, 64, 500, 960]) {
-    const { handshakesMax, handshakesPerHostMax, connectionsMax, clientStreamsMax, ...rest } =
-      completeOptions({ ...given, socketsMax });
+    const all = completeOptions({ ...given, socketsMax });
+    const { handshakesMax, handshakesPerHostMax, connectionsMax } = all;
+    const { clients, operators } = streamsFitting(socketsMax, 32);
     assert.ok(handshakesMax + connectionsMax <= socketsMax, `${socketsMax}`);
-    assert.ok(clientStreamsMax + rest.operatorStreamsMax < connectionsMax, `${socketsMax}`);
+    assert.ok(clients + operators < connectionsMax, `${socketsMax}`);
     assert.ok(handshakesPerHostMax < handshakesMax, `${socketsMax}`);
-    assert.ok(clientStreamsMax >= socketsMax / 2, `${socketsMax}`);
+    assert.ok(clients >= socketsMax / 2, `${socketsMax}`);
   }
 });
 

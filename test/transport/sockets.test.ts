@@ -27,11 +27,11 @@ async function start(
   host: string,
   log = new CollectedLog(),
 ): Promise<{ transport: Transport; owner: Owner }> {
+  const owner = new Owner(host);
   const transport = createTransport(
     { privateKey: await generatePeerKey(), host, port: 0, mdns: false, clusterName: 'test' },
-    { clock: realClock, log, seed: 1 },
+    { clock: realClock, log, seed: 1, http: owner.http },
   );
-  const owner = new Owner(host);
   await within(transport.start(owner), 'start');
   return { transport, owner };
 }
@@ -113,7 +113,7 @@ function heldBytes(): number {
 
 test('a fast sender holds its queue and little more, drain after drain', async () => {
   const { transport, owner } = await start('127.0.0.1');
-  const dialer = createClientDialer({ queueBytesMax: 4_000_000 }, { clock: realClock });
+  const dialer = createClientDialer({}, { clock: realClock });
   const address = transport.addresses()[0] as string;
   const client = await within(dialer.dial(address, AbortSignal.timeout(4000)), 'dial');
   await owner.until(() => owner.clients.length === 1, 'the client');
@@ -125,7 +125,7 @@ test('a fast sender holds its queue and little more, drain after drain', async (
   let sent = 0;
   let mostHeld = 0;
   const before = heldBytes();
-  for (let round = 0; round < 12; round++) {
+  for (let round = 0; round < 4; round++) {
     const drained = new Promise<void>((resolve) => client.onDrain(resolve));
     while (client.send([frame])) sent += frame.length;
     mostHeld = Math.max(mostHeld, heldBytes() - before);

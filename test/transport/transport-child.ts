@@ -8,6 +8,7 @@ import { generatePeerKey } from '../../src/transport/api/peer-key.js';
 import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
 import { CollectedLog, Owner, realClock } from './transport-world.js';
 
+const owner = new Owner('child');
 const transport = createTransport(
   {
     privateKey: await generatePeerKey(),
@@ -16,9 +17,8 @@ const transport = createTransport(
     mdns: process.argv.includes('--mdns'),
     clusterName: 'test',
   },
-  { clock: realClock, log: new CollectedLog(), seed: 1 },
+  { clock: realClock, log: new CollectedLog(), seed: 1, http: owner.http },
 );
-const owner = new Owner('child');
 owner.onClient = (stream) => stream.onFrames((frames) => stream.send(frames));
 await transport.start(owner);
 const at = process.argv.indexOf('--keep');

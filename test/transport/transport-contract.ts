@@ -1,7 +1,7 @@
 /**
- * What every implementation of the ports `Transport` and `ClientDialer` must do: one suite, run by
+ * What every implementation of the port `Transport` must do: one suite, run by
  * the real one (libp2p-transport.test.ts) and by the one in memory (memory-transport.test.ts).
- * Frames and clients are in frames-contract.ts, gossip is in gossip-contract.ts.
+ * Frames are in frames-contract.ts, gossip is in gossip-contract.ts.
  */
 
 import type { Test } from 'uvu';
@@ -17,7 +17,7 @@ import {
   start,
   up,
 } from './contract-world.js';
-import { clientTests, frameTests } from './frames-contract.js';
+import { frameTests } from './frames-contract.js';
 import { gossipTests } from './gossip-contract.js';
 import { bytes, Owner, within } from './transport-world.js';
 
@@ -28,7 +28,6 @@ export function transportContract(test: Test, inWorld: InWorld): void {
   probeTests(test, inWorld);
   frameTests(test, inWorld);
   gossipTests(test, inWorld);
-  clientTests(test, inWorld);
 }
 
 function linkTests(test: Test, inWorld: InWorld): void {

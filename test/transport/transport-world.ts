@@ -3,6 +3,7 @@
  * owner that writes down what it is told, and promises with a bound.
  */
 
+import type { Socket } from 'node:net';
 import type { Clock } from '../../src/base/clock.js';
 import type { Log, LogFields } from '../../src/base/log.js';
 import type {
@@ -13,6 +14,7 @@ import type {
   PeerId,
   TransportHandlers,
 } from '../../src/transport/api/transport.js';
+import { serveBatches } from './batch-server.js';
 
 /** The clock of this process. */
 export const realClock: Clock = {
@@ -79,6 +81,8 @@ export class Owner implements TransportHandlers {
   /** Texts that were published. */
   readonly updates: string[] = [];
   readonly clients: ClientStream[] = [];
+  /** Connections of clients that the transport has let in. */
+  connections = 0;
   /** Bytes received in all, and calls of `frames`. */
   receivedBytes = 0;
   frameCalls = 0;
@@ -150,11 +154,15 @@ export class Owner implements TransportHandlers {
     this.#report(`discovered ${peer} ${addresses.join(' ')}`);
   }
 
-  client(stream: ClientStream): void {
-    this.clients.push(stream);
-    this.onClient?.(stream);
-    this.#wake();
-  }
+  /** For the dependency `http` of a transport. */
+  readonly http = (socket: Socket): void => {
+    this.connections += 1;
+    serveBatches(socket, (stream) => {
+      this.clients.push(stream);
+      this.onClient?.(stream);
+      this.#wake();
+    });
+  };
 
   /** Texts received on a channel. */
   texts(channel: Channel): readonly string[] {

@@ -7,8 +7,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { MemberRecord } from '../../src/membership/gossip/table.js';
 import { addressesMax } from '../../src/wire/bytes/address-list.js';
-import { decodeReply, encodeReply } from '../../src/wire/client/client-codec.js';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
 import { decodeHandshake, encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
@@ -19,51 +17,6 @@ const server = { name: 's1', version: '0.1.0', addresses };
 const ids = { clusterId: 'ab'.repeat(32), memberId: 1, incarnation: '0123456789abcdef' };
 const place = { clusterName: 'c', ...ids };
 const error = { code: 'NOT_LEADER', message: 'm', leader: server } as const;
-
-const member = {
-  ...server,
-  memberId: 1,
-  peerId: 'p',
-  role: 'voter',
-  health: 'alive',
-  matchIndex: null,
-  silentMillis: null,
-  zone: null,
-  disk: null,
-  snapshot: null,
-};
-
-const status = {
-  cluster: 'c',
-  clusterId: null,
-  version: '0',
-  term: 0,
-  leader: null,
-  commitIndex: 0,
-  appliedIndex: 0,
-  lastIndex: 0,
-  lastTerm: 0,
-  faultTolerance: 0,
-  joint: false,
-  configurationIndex: 0,
-  machine: null,
-  members: [member],
-  otherClusters: [
-    { cluster: 'c', clusterId: 'd', servers: 1, server: 's', addresses, seenMillis: 1 },
-  ],
-  self: {
-    name: 's1',
-    memberId: 1,
-    peerId: 'p',
-    role: 'leader',
-    waitingFor: null,
-    leaderless: null,
-    alarm: null,
-    gossipSent: null,
-    clients: null,
-    scrub: null,
-  },
-} as unknown as ClusterStatus;
 
 const record = {
   ...place,
@@ -100,8 +53,6 @@ const messages: Record<string, () => unknown> = {
   },
   'error between servers': () => decodeControl(encodeControl({ type: 'refused', ref: 1, error })),
   'error of a command': () => decodeForward(encodeForward({ type: 'notExecuted', ref: 1, error })),
-  'error to a client': () => decodeReply(encodeReply({ type: 'refused', id: 1, error })),
-  status: () => decodeReply(encodeReply({ type: 'status', id: 1, status })),
 };
 
 /** Every list of addresses in a message. */

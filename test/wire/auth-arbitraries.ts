@@ -12,7 +12,6 @@ import {
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
-import type { ClientReply, ClientRequest } from '../../src/wire/client/client-messages.js';
 import { counter, line } from './basic-arbitraries.js';
 
 const is = <const Word>(...words: Word[]) => fc.constantFrom(...words);
@@ -69,26 +68,3 @@ export const authRow: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({ kind: is('userRole'), name: line }),
   fc.record({ kind: is('caller'), caller }),
 );
-
-/** The request for users and roles, and a login. */
-export const authQuestion: fc.Arbitrary<ClientRequest> = fc.oneof(
-  fc.record({ type: is('auth'), id: counter, consistency: is('stale') }),
-  fc.record({
-    type: is('login'),
-    id: is(0),
-    login: fc.oneof(fc.record({ user: line, password: line }), fc.record({ token: line })),
-  }),
-);
-
-const few = <T>(of: fc.Arbitrary<T>) => fc.array(of, { maxLength: 2 });
-
-/** Its answer. */
-export const authAnswer: fc.Arbitrary<ClientReply> = fc.record({
-  type: is('auth'),
-  id: counter,
-  report: fc.record({
-    isEnabled: fc.boolean(),
-    users: few(fc.record({ name: line, hasPassword: fc.boolean(), roles: few(line) })),
-    roles: few(fc.record({ name: line, permissions: few(permission) })),
-  }),
-});

@@ -8,7 +8,7 @@ import {
   addressesBeyondHost,
   controlBeyondHost,
   errorBeyondHost,
-  replyBeyondHost,
+  statusBeyondHost,
 } from '../../src/wire/bytes/beyond-host.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 
@@ -23,7 +23,6 @@ test('loopback addresses, by number or by name, are left out', () => {
 });
 
 test('so they are in every message that has addresses', () => {
-  const id = { id: 1 };
   const sent: unknown[] = [
     errorBeyondHost(error),
     controlBeyondHost({ type: 'peers', peers: [{ peerId: 'p', addresses }] }),
@@ -36,9 +35,7 @@ test('so they are in every message that has addresses', () => {
       isSigned: false,
       sees: [{ peerId: 'p', incarnation: 'i', addresses }],
     }),
-    replyBeyondHost({ type: 'goAway', id: 0, error, addresses }),
-    replyBeyondHost({ type: 'refused', ...id, error }),
-    replyBeyondHost({ type: 'status', ...id, status: status as unknown as ClusterStatus }),
+    statusBeyondHost(status as unknown as ClusterStatus),
   ];
   for (const message of sent) {
     const text = JSON.stringify(message);

@@ -6,12 +6,7 @@ import * as fc from 'fast-check';
 import type { LeaseCommand, LeaseReply } from '../../src/machine/commands/lease-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
-import type {
-  ClientReply,
-  ClientRequest,
-  Consistency,
-} from '../../src/wire/client/client-messages.js';
-import { bytes, counter, leaseId, positive } from './basic-arbitraries.js';
+import { counter, leaseId, positive } from './basic-arbitraries.js';
 
 /** Often one behind the other, as leases are that one client holds. */
 const numbers = fc.oneof(
@@ -71,42 +66,6 @@ export const leaseReply: fc.Arbitrary<LeaseReply> = fc.oneof(
     leaseMillis: counter,
     ...place,
   }),
-);
-
-const consistency = fc.constantFrom<Consistency>('linearizable', 'stale');
-
-/** Every question about leases. */
-export const leaseQuestion: fc.Arbitrary<ClientRequest> = fc.oneof(
-  fc.record({
-    type: fc.constant('lease' as const),
-    id: counter,
-    lease: leaseId,
-    withKeys: fc.boolean(),
-    consistency,
-  }),
-  fc.record({
-    type: fc.constant('leases' as const),
-    id: counter,
-    after: leaseId,
-    limit: counter,
-    consistency,
-  }),
-);
-
-/** Every answer. */
-export const leaseAnswer: fc.Arbitrary<ClientReply> = fc.oneof(
-  fc.record({
-    type: fc.constant('lease' as const),
-    id: counter,
-    state: fc.record({
-      lease: leaseId,
-      ttlMillis: counter,
-      remainingMillis: counter,
-      keys: fc.array(bytes, { maxLength: 4 }),
-      more: fc.boolean(),
-    }),
-  }),
-  fc.record({ type: fc.constant('leases' as const), id: counter, leases, more: fc.boolean() }),
 );
 
 /** Every row of leases. */

@@ -59,7 +59,7 @@ groups:
           hint: 'Give the data folder a faster disk, or one that no other program uses.'
 
       - alert: QuorateSlowWrites
-        expr: histogram_quantile(0.99, sum without (protocol, method) (rate(quorate_request_duration_seconds_bucket{method=~"(.*/)?(Put|Txn|Delete|DeleteRange|Append)"}[5m]))) > 0.5
+        expr: histogram_quantile(0.99, sum without (protocol, method) (rate(quorate_request_duration_seconds_bucket{method=~"(.*/)?(Put|Add|Txn|Delete|DeleteRange|Append|Consume)"}[5m]))) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:

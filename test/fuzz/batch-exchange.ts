@@ -1,0 +1,67 @@
+/**
+ * Sends one input of a fuzzer in a call of Batch, after a login and the start of a session.
+ */
+
+import { connect } from 'node:http2';
+import { setTimeout } from 'node:timers/promises';
+import type { TLSSocket } from 'node:tls';
+import { BatchRequest, Session } from '../../src/generated/quorate/v1/quorate.js';
+import { MessageSplitter, prefixOf } from '../../src/grpc/message-splitter.js';
+import { decode, encode, type Writable } from '../../src/grpc/protobuf.js';
+import { batchResponseOf } from '../../src/wire/client/api.js';
+import { joined } from './chance.js';
+
+/** How long calls may wait before the client cancels them, milliseconds. */
+const waitMillis = 100;
+
+const headers = {
+  ':method': 'POST',
+  ':path': '/quorate.v1.Quorate/Batch',
+  'content-type': 'application/grpc',
+};
+
+/**
+ * @param inputOf gets the id of the session, or 0 if there is none
+ * @returns the answer, when the server has ended the call
+ */
+export function exchangeBatch(
+  socket: TLSSocket,
+  token: string | null,
+  inputOf: (session: number) => Uint8Array,
+): Promise<Buffer> {
+  const client = connect('https://fuzzed', { createConnection: () => socket });
+  const stream = client.on('error', () => undefined).request(headers);
+  const write = (bytes: Uint8Array) => stream.write(joined(prefixOf(bytes.length), bytes));
+  const post = (message: Writable<BatchRequest>) => write(encode(BatchRequest, message));
+  const send = async (session: number): Promise<void> => {
+    const input = inputOf(session);
+    write(input);
+    await setTimeout(waitMillis);
+    post({ calls: idsIn(input).map((id) => ({ id, cancel: true })) });
+    stream.end();
+  };
+  const login = token === null ? null : ({ $case: 'token', value: token } as const);
+  post({ login, calls: [{ id: 1, method: 'OpenSession' }] });
+  const [chunks, splitter] = [[] as Buffer[], new MessageSplitter()];
+  let hasSent = false;
+  return new Promise((done, fail) => {
+    stream.on('error', () => undefined).on('end', () => done(Buffer.concat(chunks)));
+    stream.on('close', () => done(Buffer.concat(chunks)));
+    stream.on('data', (chunk: Buffer) => {
+      if (chunks.length < 100) chunks.push(chunk);
+      if (hasSent) return;
+      const [opened] = splitter.add(chunk).flatMap((bytes) => batchResponseOf(bytes).results);
+      hasSent = opened !== undefined;
+      if (opened !== undefined) send(decode(Session, opened.response).session).catch(fail);
+    });
+  });
+}
+
+/** A message that cannot be read ends the stream by itself. */
+function idsIn(input: Uint8Array): readonly number[] {
+  try {
+    return decode(BatchRequest, input).calls.map(({ id }) => id);
+  } catch {
+    return [];
+  }
+}
