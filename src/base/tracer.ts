@@ -8,7 +8,7 @@
 /** The names of a method, as the labels of its metrics. */
 export interface MethodName {
   /** `grpc` includes its JSON form. */
-  readonly protocol: 'grpc' | 'batch' | 'batch' | 'zookeeper';
+  readonly protocol: 'grpc' | 'batch' | 'zookeeper';
   readonly service: string;
   readonly method: string;
   /** gRPC's names. The duration of a stream is not measured. */

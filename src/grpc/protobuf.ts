@@ -38,6 +38,11 @@ export class ProtobufError extends Error {
   override readonly name = 'ProtobufError';
 }
 
+/** A message has a value that does not fit its field, such as a fraction for a whole number. */
+export class EncodeError extends Error {
+  override readonly name = 'EncodeError';
+}
+
 /** Most tags and lengths in a request. Two bytes can become an object of several hundred. The
  * largest transaction (`txnOpsMax`) needs about 230,000. */
 const requestFieldsMax = 300_000;
@@ -50,7 +55,7 @@ let sharedWriter: BinaryWriter | null = null;
 /**
  * Encodes a message.
  * @param head bytes that come before it
- * @throws Error if a number does not fit its field
+ * @throws EncodeError
  */
 export function encode<T>(
   type: MessageType<T>,
@@ -61,9 +66,13 @@ export function encode<T>(
   // After an error, it would still have a part of the message.
   sharedWriter = null;
   if (head !== undefined) writer.raw(head);
-  const bytes = type.encode(type.fromPartial(message as never), writer).finish();
-  if (bytes.length <= sharedBytesMax) sharedWriter = writer;
-  return bytes;
+  try {
+    const bytes = type.encode(type.fromPartial(message as never), writer).finish();
+    if (bytes.length <= sharedBytesMax) sharedWriter = writer;
+    return bytes;
+  } catch (cause) {
+    throw new EncodeError((cause as Error).message, { cause });
+  }
 }
 
 /** Decodes a message. Its `bytes` fields are views of the input. @throws ProtobufError */

@@ -20,9 +20,10 @@ import type {
   Service,
   ServiceDefinition,
 } from '../../grpc/methods.js';
-import type { MessageType } from '../../grpc/protobuf.js';
+import { EncodeError, type MessageType } from '../../grpc/protobuf.js';
 import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
 import { type Gate, Pass, type Protocol, permissionsUnknown, type Writer } from '../base/gate.js';
+import type { OpenWatches } from '../base/user-limits.js';
 
 /** What a request needs. It may throw GrpcFailure. */
 type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Need;
@@ -149,6 +150,18 @@ export function passOf<R>(call: Call<R>): Pass {
   return call.pass;
 }
 
+/** The calls in a batch share its login. They also share one count of watches, because the check of
+ * a new watch looks at each count of its user. */
+export interface CallInBatch {
+  readonly pass: Pass;
+  /** Counts the call until it ends, unless `check` returns an error. @returns that error */
+  countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null;
+}
+
+function isInBatch(call: Call<never>): call is Call<never> & CallInBatch {
+  return 'pass' in call;
+}
+
 const nothing = (): void => undefined;
 
 /** The name of a method, and its rule. */
@@ -182,8 +195,7 @@ class GuardedCall implements Call<never> {
   #stopChecks: () => void = nothing;
 
   constructor(guard: Guard, { name, rule, catchesUp }: Check, call: Call<never>) {
-    // The calls in a batch share its login.
-    this.pass = 'pass' in call ? (call.pass as Pass) : new Pass(guard.gate, guard.protocol, call);
+    this.pass = isInBatch(call) ? call.pass : new Pass(guard.gate, guard.protocol, call);
     this.#catchesUp = catchesUp && !this.pass.isRoot;
     this.#name = name;
     this.#guard = guard;
@@ -205,13 +217,15 @@ class GuardedCall implements Call<never> {
   /** A call with many answers counts as a watch. */
   #watchFault(): ErrorInfo | null {
     const call = this.#call;
+    const { limits } = this.#guard.gate;
+    if (isInBatch(call)) return call.countAsWatch((all) => limits.watchFault(this.pass, all));
     let size = 0;
     const own = {
       get size(): number {
         return call.isOver ? 0 : size;
       },
     };
-    const fault = this.#guard.gate.limits.watchFault(this.pass, own);
+    const fault = limits.watchFault(this.pass, own);
     size = 1;
     return fault;
   }
@@ -374,7 +388,11 @@ class GuardedCall implements Call<never> {
   }
 
   send(message: never): void {
-    if (this.#checked === this.#auth || this.#mayAnswer()) this.#call.send(message);
+    try {
+      if (this.#checked === this.#auth || this.#mayAnswer()) this.#call.send(message);
+    } catch (error) {
+      this.#notEncoded(error);
+    }
   }
 
   encodePart(part: never): ReplyPart {
@@ -392,7 +410,18 @@ class GuardedCall implements Call<never> {
 
   reply(message: never): void {
     this.#stopChecks();
-    if (this.#mayAnswer()) this.#call.reply(message);
+    try {
+      if (this.#mayAnswer()) this.#call.reply(message);
+    } catch (error) {
+      this.#notEncoded(error);
+    }
+  }
+
+  /** One odd number in a response must not end the server. Throws all other exceptions. */
+  #notEncoded(error: unknown): void {
+    if (!(error instanceof EncodeError)) throw error;
+    const message = `the response cannot be sent: ${error.message}`;
+    this.#end(this.#guard.errorOf({ code: 'TOO_LARGE', message }));
   }
 
   end(): void {

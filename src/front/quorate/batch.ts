@@ -1,13 +1,14 @@
 /**
  * One call of Batch: it begins the calls that its client sends, and returns all results of a turn
- * in one message. It limits what a client can make this server hold: calls in progress, follows,
- * watches and unread results. While results cannot be sent, no new call begins.
+ * in one message. It limits what a client can make this server hold: calls in progress, their
+ * requests, follows, watches and unread results. While results cannot be sent, no new call begins.
  *
  * Invariants: after the stream has ended, no result is kept for it. No read shows an older state
  * than the client has seen before, here or at another server.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import { loginBytesMax } from '../../base/limits.js';
 import type { RequestMeter } from '../../base/meters.js';
 import { Queue } from '../../base/queue.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
@@ -27,7 +28,7 @@ import { Pass } from '../base/gate.js';
 import type { RedirectedClient } from '../base/redirects.js';
 import type { Backend } from '../grpc/api.js';
 import { BatchedCall, type BatchedCallOwner, type CallKind, causeOf } from './batched-call.js';
-import { type BatchTraits, failure, malformed, queuedBytesMax } from './calls.js';
+import { type BatchTraits, failure, malformed, queuedBytesMax, shortText } from './calls.js';
 import { SessionWrite } from './sessions.js';
 
 const overloaded: ErrorInfo = {
@@ -55,14 +56,24 @@ const anonymousMillisMax = 10_000;
  * milliseconds. A busy server must not seem dead. */
 const silenceMillisMax = { waiting: 200, following: 1000 };
 
-/** Most calls of Status in a turn: each costs far more than its request. */
+/** Most calls of Status and Members in a turn: each costs far more than its request. */
 const statusesPerTurnMax = 16;
 
 /** The weight of a read of many rows. A read of a single row has weight 1. */
 const rowsWeight = 8;
 
+/** While the requests in progress take this much memory, no further call begins. Twice what our own
+ * client has in flight, bytes. */
+const requestsBytesMax = 32 * 1024 * 1024;
+
+/** The most bytes of the requests of all follows and watches. It leaves 600 for each watch. */
+const longCallsBytesMax = 64 * 1024 * 1024;
+
 /** What a result takes besides its response, bytes. */
 const resultBytes = 64;
+
+/** The memory of a field or an item of a list, bytes. A view of bytes takes the most. */
+const valueBytes = 100;
 
 /** A method that a batch can carry. */
 export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
@@ -88,6 +99,7 @@ export class Batch
   clientId = '';
   /** How many of each are open. */
   readonly open: Record<CallKind, number> = { requests: 0, follows: 0, watches: 0 };
+  readonly userWatches = { size: 0 };
   readonly #call: Call<v1.BatchResponse>;
   readonly #deps: BatchDeps;
   /** The cluster in the first message. */
@@ -99,6 +111,9 @@ export class Batch
   readonly #arrived = new Queue<v1.BatchCall>();
   readonly #reads = new Queue<() => void>();
   #readWeight = 0;
+  /** The memory of open requests: of those that end by themselves, and of all others. */
+  #requestsBytes = 0;
+  #longCallsBytes = 0;
   #results: Result[] = [];
   #resultsBytes = 0;
   /** The message in the last result, and the further calls that get it. */
@@ -132,7 +147,7 @@ export class Batch
     this.#clusterId = deps.replica.clusterId;
     this.#sentAtMillis = deps.clock.monotonicMillis();
     call.onDrained(() => this.#drained());
-    call.send({ hello: deps.replica.welcome() });
+    this.#send({ hello: deps.replica.welcome() });
   }
 
   get hasReaders(): boolean {
@@ -176,7 +191,7 @@ export class Batch
     // Without another server, the client would only come back.
     if (reported.length === 0 && !close) return;
     this.#flush();
-    this.#call.send({ goAway: { error: this.#errorFor(error), addresses: reported } });
+    this.#send({ goAway: { error: this.#errorFor(error), addresses: reported } });
     if (close) this.#close();
   }
 
@@ -221,11 +236,25 @@ export class Batch
   }
 
   /** For BatchedCall. */
-  callEnded({ id, kind, weight }: BatchedCall): void {
+  callEnded({ id, kind, weight, bytes }: BatchedCall): void {
     this.#calls.delete(id);
-    this.open[kind] -= 1;
     this.#readWeight -= weight;
-    if (weight > 0) this.#pump();
+    this.#release(kind, bytes, weight > 0);
+  }
+
+  #hold(kind: CallKind, bytes: number): void {
+    this.open[kind] += 1;
+    if (kind === 'requests') this.#requestsBytes += bytes;
+    else this.#longCallsBytes += bytes;
+  }
+
+  /** @param wasRead a read has ended, so the next one may begin */
+  #release(kind: CallKind, bytes: number, wasRead = false): void {
+    const wasAtLimit = this.#requestsBytes >= requestsBytesMax;
+    this.open[kind] -= 1;
+    if (kind === 'requests') this.#requestsBytes -= bytes;
+    else this.#longCallsBytes -= bytes;
+    if (wasRead || wasAtLimit) this.#pump();
   }
 
   get #tokenKey(): unknown {
@@ -240,6 +269,8 @@ export class Batch
   #logIn(login: NonNullable<Decoded<v1.BatchRequest>['login']>): void {
     // Otherwise what was opened before would belong to another user.
     if (this.#hasBegun) throw failure({ code: 'BAD_REQUEST', message: 'a login must come first' });
+    const texts = login.$case === 'token' ? { token: login.value } : login.value;
+    for (const [field, text] of Object.entries(texts)) shortText(field, text, loginBytesMax);
     const { gate, local, replica } = this.#deps;
     const token = login.$case === 'token' ? login.value : undefined;
     const pass = new Pass(gate, 'quorate.v1', { client: { ...this.client, isRoot: false }, token });
@@ -283,12 +314,16 @@ export class Batch
         const read = this.#readWeight < this.#deps.readWeightMax ? this.#reads.shift() : undefined;
         if (read !== undefined) read();
         else if (this.#isWaiting || this.#arrived.length === 0) break;
+        else if (this.#requestsBytes >= requestsBytesMax) break;
         else this.#begin(this.#arrived.shift() as v1.BatchCall);
       }
     } finally {
       this.#isPumping = false;
     }
-    if (!this.#isClosed) this.#call.setPaused(this.#arrived.length > 0);
+    if (this.#isClosed) return;
+    // The last thing that it has waited for may have no result, as a login has none.
+    if (this.#hasEnded) this.#flushLater();
+    this.#call.setPaused(this.#arrived.length > 0);
   }
 
   #begin(item: v1.BatchCall): void {
@@ -297,7 +332,9 @@ export class Batch
     if (this.#deps.replica.clusterId !== this.#clusterId) return this.#close();
     if (name === '') {
       const call = this.#calls.get(id);
-      return item.cancel ? call?.cancel() : call?.grant(item.credit);
+      if (!item.cancel) return call?.grant(item.credit);
+      // The work for a request would go on, and no limit would count it any more.
+      return call?.kind === 'requests' ? undefined : call?.cancel();
     }
     const method = this.#deps.methods.get(name);
     if (method === undefined || this.#calls.has(id)) {
@@ -305,7 +342,7 @@ export class Batch
       return this.fail(id, { code: 'BAD_REQUEST', message });
     }
     const kind = kindOf(name, method);
-    const rejection = this.#login?.error ?? this.#overload(name, kind);
+    const rejection = this.#login?.error ?? this.#overload(item, kind);
     if (rejection !== null) return this.fail(id, rejection);
     try {
       if (item.session > 0) this.#write(item, method);
@@ -316,13 +353,19 @@ export class Batch
   }
 
   /** Why a call cannot begin now; null: it can. */
-  #overload(name: string, kind: CallKind): ErrorInfo | null {
+  #overload({ method: name, request }: v1.BatchCall, kind: CallKind): ErrorInfo | null {
     if (this.#clientsMax !== null && !forOperators.has(name)) {
       this.#isOneTooMany = true;
       return this.#fullness();
     }
     // Answered even when overloaded, so that people can find out why.
-    if (name === 'Status') return ++this.#statuses > statusesPerTurnMax ? overloaded : null;
+    if (name === 'Status' || name === 'Members') {
+      return ++this.#statuses > statusesPerTurnMax ? overloaded : null;
+    }
+    if (kind !== 'requests' && this.#longCallsBytes + request.length > longCallsBytesMax) {
+      const message = 'the keys and names of the open calls of this client are too long: end one';
+      return { code: 'OVERLOADED', message, expected: this.open[kind] };
+    }
     const limit = this.#deps.limits[kind];
     if (limit.admits(this.open[kind])) return null;
     if (kind === 'requests') return overloaded;
@@ -336,9 +379,11 @@ export class Batch
     // A long call must not keep the whole message in which it came.
     const bytes = kind === 'requests' ? item.request : new Uint8Array(item.request);
     const request = decodeRequest(method.request, bytes) as never;
-    const call = new BatchedCall(this, { id: item.id, credit: item.credit, kind, method });
-    this.#calls.set(item.id, call);
-    this.open[kind] += 1;
+    const { id, credit } = item;
+    const held = bytes.length + (kind === 'requests' ? decodedBytes(request) : 0);
+    const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
+    this.#calls.set(id, call);
+    this.#hold(kind, held);
     const handle = (error: ErrorInfo | null = null): void => {
       if (call.isOver) return;
       try {
@@ -368,14 +413,15 @@ export class Batch
     const write = new SessionWrite(this.#deps, this.pass, item, method);
     const execute = (error: ErrorInfo | null): void => {
       const begun = method.meter.begin();
-      this.open.requests += 1;
+      const held = item.request.length + decodedBytes(write.request ?? {});
+      this.#hold('requests', held);
       write.execute(error, (result) => {
         const { response, isApplied, isSkipped, index } = result;
         method.meter.end(begun, result.error?.code ?? null);
-        this.open.requests -= 1;
         this.#seenIndex = Math.max(this.#seenIndex, index);
         const failed = result.error && this.#errorFor(result.error);
         this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });
+        this.#release('requests', held);
       });
     };
     if (write.mayBegin()) execute(null);
@@ -453,6 +499,20 @@ export class Batch
 function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
   if (name === 'Watch' || name === 'AwaitTurn' || name === 'Observe') return 'watches';
   return sendsMany || waits ? 'follows' : 'requests';
+}
+
+/** Estimates the memory of a decoded request. Two bytes on the network can become several hundred. */
+function decodedBytes(request: object): number {
+  const open = [request];
+  let values = 0;
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    for (const value of Object.values(next)) {
+      values += 1;
+      if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value))
+        open.push(value);
+    }
+  }
+  return values * valueBytes;
 }
 
 /** The error for a request that could not be read or is wrong. Throws all other exceptions. */

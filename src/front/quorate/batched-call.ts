@@ -11,6 +11,8 @@ import type { GrpcError } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath } from '../../grpc/methods.js';
 import type { MessageType } from '../../grpc/protobuf.js';
 import type { Pass } from '../base/gate.js';
+import type { OpenWatches } from '../base/user-limits.js';
+import type { CallInBatch } from '../grpc/guarded-calls.js';
 
 /** What a call counts as, for the limits of a client. */
 export type CallKind = 'requests' | 'follows' | 'watches';
@@ -20,6 +22,8 @@ export interface BatchedCallOwner {
   readonly client: ClientPath;
   readonly pass: Pass;
   readonly queuedBytes: number;
+  /** Its calls that count for the limit of watches of its user. */
+  readonly userWatches: { size: number };
   respond(id: number, type: MessageType, message: object): number;
   fail(id: number, error: ErrorInfo): void;
   callEnded(call: BatchedCall): void;
@@ -30,6 +34,8 @@ interface BatchedCallInit {
   readonly kind: CallKind;
   /** See `BatchCall.credit` in quorate.proto. */
   readonly credit: number;
+  /** The memory of its request. */
+  readonly bytes: number;
   readonly method: { readonly response: MessageType; readonly meter: RequestMeter };
 }
 
@@ -41,9 +47,10 @@ export function causeOf({ cause, message }: GrpcError): ErrorInfo {
 }
 
 /** One call. */
-export class BatchedCall implements Call<object> {
+export class BatchedCall implements Call<object>, CallInBatch {
   readonly id: number;
   readonly kind: CallKind;
+  readonly bytes: number;
   readonly token = undefined;
   isOver = false;
   /** Its share of the reads that may run at once. */
@@ -55,11 +62,13 @@ export class BatchedCall implements Call<object> {
   /** Null: it is not counted, because its duration says nothing. */
   readonly #begun: Begun | null;
   #credit: number;
+  #isWatch = false;
   #left: () => void = nothing;
 
-  constructor(batch: BatchedCallOwner, { id, kind, credit, method }: BatchedCallInit) {
+  constructor(batch: BatchedCallOwner, { id, kind, credit, bytes, method }: BatchedCallInit) {
     this.id = id;
     this.kind = kind;
+    this.bytes = bytes;
     this.#batch = batch;
     this.#credit = credit;
     this.#method = method;
@@ -77,6 +86,13 @@ export class BatchedCall implements Call<object> {
 
   get queuedBytes(): number {
     return this.#credit > 0 ? this.#batch.queuedBytes : Number.POSITIVE_INFINITY;
+  }
+
+  countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null {
+    const error = check(this.#batch.userWatches);
+    this.#isWatch = error === null;
+    if (this.#isWatch) this.#batch.userWatches.size += 1;
+    return error;
   }
 
   /** The client accepts this many more bytes. */
@@ -126,6 +142,7 @@ export class BatchedCall implements Call<object> {
   #finish(code: string | null): boolean {
     if (this.isOver) return false;
     this.isOver = true;
+    if (this.#isWatch) this.#batch.userWatches.size -= 1;
     if (this.#begun !== null) this.#method.meter.end(this.#begun, code);
     this.#batch.callEnded(this);
     return true;

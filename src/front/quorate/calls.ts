@@ -26,6 +26,9 @@ export const queuedBytesMax = 256 * 1024;
 const leaderlessMillisMax = 3000;
 const lookMillis = 1000;
 
+/** More than any name of a stream, a group or a record has. */
+const textBytesMax = 1024;
+
 /** A write: its command, and what the reply of that means. Both may throw GrpcFailure. */
 export interface Write<Request, Response> {
   readonly order: (request: Request) => Order;
@@ -154,6 +157,13 @@ export function expect<K extends Reply['kind']>(
 export function oneOf<Word extends string>(name: string, given: string, words: readonly Word[]) {
   if (words.includes(given as Word)) return given as Word;
   throw badRequest(`${name} must be one of ${words.map((word) => `"${word}"`).join(', ')}`);
+}
+
+/** Checks the length of a text. The log has limits for those of writes. All others need this,
+ * because they are kept, quoted in errors, or sent to other servers. @throws GrpcFailure */
+export function shortText(field: string, text: string, bytesMax = textBytesMax): string {
+  if (text.length <= bytesMax && utf8Length(text) <= bytesMax) return text;
+  throw badRequest(`${field} has at most ${bytesMax} bytes`);
 }
 
 /** How fresh a read must be. */

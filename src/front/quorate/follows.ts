@@ -30,6 +30,7 @@ const pageRecordsMax = 1024;
  * server with a thousand follows would make this one hold a thousand responses at once. */
 export class ReadTurns {
   #reading = 0;
+  #isPassingOn = false;
   /** Pumps of the follows that wait, the longest wait first. */
   readonly #waiting = new Set<() => void>();
 
@@ -46,11 +47,15 @@ export class ReadTurns {
   /** A read has ended. */
   release(): void {
     this.#reading -= 1;
+    // A read from memory ends within its pump. With recursion, a long queue would fill the stack.
+    if (this.#isPassingOn) return;
+    this.#isPassingOn = true;
     for (const pump of this.#waiting) {
-      if (this.#reading >= readingMax) return;
+      if (this.#reading >= readingMax) break;
       this.#waiting.delete(pump);
       pump();
     }
+    this.#isPassingOn = false;
   }
 }
 

@@ -19,11 +19,12 @@ import {
   type Methods,
   manyRows,
   orFail,
+  shortText,
   whileServing,
   writing,
 } from './calls.js';
-import { consumerOf, defaultStream } from './operations.js';
-import { toReadStream } from './stream-methods.js';
+import { consumerOf } from './operations.js';
+import { streamOf, toReadStream } from './stream-methods.js';
 
 /** No more records are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
 const answerBytesMax = 1024 * 1024;
@@ -40,13 +41,13 @@ export function groupMethods(backend: Backend) {
 
     acknowledge: writing({
       order: (request) => consume(request, { acknowledged: request.seqs }),
-      response: () => ({}),
+      response: (reply) => expect(reply, 'delivered'),
     }),
 
     retry: writing({
       order: ({ seqs, delayMillis, ...consumer }) =>
         consume(consumer, { retries: seqs.map((seq) => ({ seq, delayMillis })) }),
-      response: () => ({}),
+      response: (reply) => expect(reply, 'delivered'),
     }),
 
     consume: writing({
@@ -59,7 +60,11 @@ export function groupMethods(backend: Backend) {
       waits: true,
       isWatch: true,
       handle: (request, call) => {
-        const cancel = replica.onDeliverable(request, () => call.reply({}));
+        const group = {
+          stream: shortText('stream', request.stream),
+          group: shortText('group', request.group),
+        };
+        const cancel = replica.onDeliverable(group, () => call.reply({}));
         if (!call.isOver) whileServing(backend, call, cancel);
       },
     },
@@ -69,13 +74,13 @@ export function groupMethods(backend: Backend) {
       reads: manyRows,
       handle: (request, call) => {
         const answer = orFail(call, (groups: readonly GroupState[]) => call.reply({ groups }));
-        replica.groups(request.stream || defaultStream, consistencyOf(request), answer);
+        replica.groups(streamOf(request), consistencyOf(request), answer);
       },
     },
 
     deleteGroup: writing({
       order: (request) => ({ op: 'deleteGroup', ...request }),
-      response: () => ({}),
+      response: (reply) => expect(reply, 'groupDeleted'),
     }),
   } satisfies Partial<Methods>;
 }

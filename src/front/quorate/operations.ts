@@ -129,6 +129,9 @@ export class Operations {
       const todo = 'give them to the transaction, or use compares';
       throw badRequest(`an operation has no fence, idempotency key or expected revision: ${todo}`);
     }
+    if (op.$case === 'get' && op.value.after.length > 0) {
+      throw badRequest('an operation has no further pages: give key and end');
+    }
     if (op.$case !== 'acknowledge') return this[op.$case](op.value as never);
     const { stream, group, lease, seqs } = op.value;
     if (seqs.length !== 1) throw badRequest('an operation acknowledges exactly one record');

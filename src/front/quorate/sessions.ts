@@ -100,7 +100,7 @@ export class SessionWrite {
   readonly #method: UnaryMethod;
   readonly #write: Write<never, unknown>;
   /** Null for a skip, whose request may be unreadable. */
-  readonly #request: object | null;
+  readonly request: object | null;
   readonly #order: Order;
 
   /** @throws GrpcFailure or ProtobufError if the request is wrong */
@@ -112,8 +112,8 @@ export class SessionWrite {
     this.#item = item;
     this.#method = method;
     this.#write = method.write;
-    this.#request = item.skip ? null : this.#decoded();
-    this.#order = item.skip ? noKeys : method.write.order(this.#request as never);
+    this.request = item.skip ? null : this.#decoded();
+    this.#order = item.skip ? noKeys : method.write.order(this.request as never);
   }
 
   /** Whether it may begin without a look at the newest state of the cluster. */
@@ -137,7 +137,9 @@ export class SessionWrite {
     const bytes = rejection ?? checkedEncoding(command);
     if (!(bytes instanceof Uint8Array)) return done({ error: bytes, index: 0 });
     const answer = (outcome: CommandOutcome): void => done(this.#resultOf(outcome));
-    replica.execute(bytes, gate.audit?.command(pass, command, answer) ?? answer);
+    // A skip changes nothing.
+    const audit = this.#item.skip ? undefined : gate.audit;
+    replica.execute(bytes, audit?.command(pass, command, answer) ?? answer);
   }
 
   readonly #need = () => needOf(this.#order);
@@ -157,7 +159,7 @@ export class SessionWrite {
     const isEmpty = reply.kind === 'txn' && reply.succeeded && reply.results.length === 0;
     if (this.#item.skip && isEmpty) return { isApplied: true, isSkipped: true, index };
     try {
-      const message = this.#write.response(reply, (this.#request ?? this.#decoded()) as never);
+      const message = this.#write.response(reply, (this.request ?? this.#decoded()) as never);
       return { response: encode(this.#method.response, message), isApplied: true, index };
     } catch (error) {
       if (error instanceof ProtobufError) return { isApplied: true, isSkipped: true, index };

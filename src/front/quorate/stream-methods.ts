@@ -30,6 +30,7 @@ import {
   oneRow,
   orFail,
   perConnection,
+  shortText,
   whileServing,
   writing,
 } from './calls.js';
@@ -48,9 +49,13 @@ const readLimitMax = 5000;
 const pipelinedMax = 1024;
 const pipelinedBytesMax = 4 * 1024 * 1024;
 
+/** The stream that a request reads. @throws GrpcFailure */
+export const streamOf = ({ stream }: { readonly stream: string }): string =>
+  shortText('stream', stream || defaultStream);
+
 /** The rule for a request that reads one stream. */
-export const toReadStream = ({ stream }: { readonly stream: string }): Need => [
-  toRead(named('streams', stream || defaultStream)),
+export const toReadStream = (request: { readonly stream: string }): Need => [
+  toRead(named('streams', streamOf(request))),
 ];
 
 const toReadAll = ({ prefix }: { readonly prefix: string }): Need => [
@@ -100,24 +105,34 @@ function readMethods(backend: Backend) {
       rule: toReadStream,
       reads: manyRows,
       handle: (request, call) => {
-        const answer = orFail(call, (read: RecordsRead) => call.reply(read));
-        const stream = request.stream || defaultStream;
-        replica.readRecords(stream, readRange(request), consistencyOf(request), answer);
+        const range = readRange(request);
+        const answer = orFail(call, (read: RecordsRead) => {
+          const isCut = read.records.length === range.limit && range.limit < request.limit;
+          call.reply(isCut ? { ...read, complete: false } : read);
+        });
+        replica.readRecords(streamOf(request), range, consistencyOf(request), answer);
       },
     },
 
     follow: {
       rule: toReadStream,
       handle: (request, call) => {
-        const complete = { ...request, stream: request.stream || defaultStream };
+        const complete = {
+          ...request,
+          stream: streamOf(request),
+          key: shortText('key', request.key),
+        };
         start(call, new StreamFollow(complete, { replica, call, turns: turnsOf(call) }));
       },
     },
 
     followPrefix: {
       rule: toReadAll,
-      handle: (request, call) =>
-        start(call, new PrefixFollow(request, { replica, call, turns: turnsOf(call) })),
+      handle: (request, call) => {
+        shortText('prefix', request.prefix);
+        shortText('stream', request.after?.stream ?? '');
+        start(call, new PrefixFollow(request, { replica, call, turns: turnsOf(call) }));
+      },
     },
 
     getStream: {
@@ -125,7 +140,7 @@ function readMethods(backend: Backend) {
       reads: oneRow,
       handle: (request, call) => {
         const answer = orFail(call, (state: StreamState) => call.reply(state));
-        replica.tail(request.stream || defaultStream, consistencyOf(request), answer);
+        replica.tail(streamOf(request), consistencyOf(request), answer);
       },
     },
 
@@ -134,7 +149,11 @@ function readMethods(backend: Backend) {
       reads: manyRows,
       handle: (request, call) => {
         const answer = orFail(call, (listed: StreamsListed) => call.reply(listed));
-        const page = { ...request, limit: request.limit || streamsListedMax };
+        const page = {
+          prefix: shortText('prefix', request.prefix),
+          after: shortText('after', request.after),
+          limit: request.limit || streamsListedMax,
+        };
         replica.streams(page, consistencyOf(request), answer);
       },
     },
@@ -152,7 +171,7 @@ function readRange(request: Decoded<v1.ReadRequest>): ReadRange {
     backwards,
     limit: Math.min(request.limit || readLimitDefault, most),
     bytesMax,
-    ...(key !== '' && { key }),
+    ...(key !== '' && { key: shortText('key', key) }),
     ...sameStream(request),
   };
 }

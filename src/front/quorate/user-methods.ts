@@ -2,7 +2,7 @@
  * The methods about users and roles. Invariant: no password enters the log, only its hash.
  */
 
-import { passwordBytesMax } from '../../base/limits.js';
+import { loginBytesMax, passwordBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Decoded } from '../../grpc/protobuf.js';
@@ -18,7 +18,16 @@ import {
 import { wrongPassword } from '../base/gate.js';
 import type { LoginResult } from '../base/logins.js';
 import type { Backend } from '../grpc/api.js';
-import { badRequest, expect, grpcError, type Methods, oneOf, orFail, writing } from './calls.js';
+import {
+  badRequest,
+  expect,
+  grpcError,
+  type Methods,
+  oneOf,
+  orFail,
+  shortText,
+  writing,
+} from './calls.js';
 
 type Change = NonNullable<Decoded<v1.ChangeAuthRequest>['change']>;
 
@@ -29,6 +38,7 @@ export function userMethods(backend: Backend) {
     authenticate: {
       rule: 'anyone',
       handle: (login, call) => {
+        for (const [field, text] of Object.entries(login)) shortText(field, text, loginBytesMax);
         const answer = orFail(call, (result: LoginResult) => {
           if ('token' in result) call.reply(result);
           else if (result.fault === 'off') call.fail(badRequest('authentication is off').error);

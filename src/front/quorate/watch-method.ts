@@ -38,6 +38,8 @@ interface Watch {
   readonly request: Pick<v1.WatchRequest, 'previous' | 'progressMillis'>;
   /** It has got all changes up to this revision. */
   revision: number;
+  /** It has got a part of a revision. A message without `more` would seem to complete that. */
+  isWithinRevision: boolean;
   /** A change whose previous value may come with the next part of its revision. */
   heldBack: v1.Change[];
 }
@@ -89,7 +91,13 @@ class ConnectionWatches implements WatchListener {
     const error = this.#watches.watch(id, { ...what, previous });
     if (error !== null) return call.fail(grpcError(error));
     const revision = what.revision - 1;
-    this.#byId.set(id, { call, request: { previous, progressMillis }, revision, heldBack: [] });
+    this.#byId.set(id, {
+      call,
+      request: { previous, progressMillis },
+      revision,
+      isWithinRevision: false,
+      heldBack: [],
+    });
     call.onDrained(() => this.#watches.resume(id));
     whileServing(this.#backend, call, () => this.#forget(id));
     if (progressMillis > 0 && progressMillis < this.#progressMillis) {
@@ -106,6 +114,7 @@ class ConnectionWatches implements WatchListener {
     const watch = this.#byId.get(id);
     if (watch === undefined) return;
     const { revision, rows, more } = changes;
+    watch.isWithinRevision = more;
     if (!more) watch.revision = revision;
     if (watch.heldBack.length === 0 && !(more && watch.request.previous)) {
       return watch.call.send(sharedResponse(changes));
@@ -141,8 +150,9 @@ class ConnectionWatches implements WatchListener {
     for (const [id, watch] of this.#byId) {
       if (watch.request.progressMillis === 0) continue;
       millis = Math.min(millis, watch.request.progressMillis);
+      if (late.has(id) || watch.isWithinRevision || !this.mayReport(id)) continue;
       // This server may be behind the revision that the client has asked for.
-      if (late.has(id) || revision < watch.revision || !this.mayReport(id)) continue;
+      if (revision < watch.revision) continue;
       watch.revision = revision;
       watch.call.send(response);
     }
