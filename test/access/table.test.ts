@@ -36,7 +36,7 @@ const marker = '<!-- test/access/table.test.ts writes the rest of this page. -->
 /** A client with its identity. */
 interface Who {
   readonly name: string;
-  readonly token: string | undefined;
+  token: string | undefined;
   readonly zooKeeper: ZkClient;
 }
 
@@ -279,7 +279,10 @@ async function callCell(stage: Stage, one: Operation, clients: readonly Who[], e
     for (const call of one.calls) {
       assert.is(await call(who), expected, `${one.name} as ${who.name}`);
       if (expected && /delete|revoke/i.test(one.name)) await prepare(stage);
-      if (expected && one.name === 'AuthDisable') await stage.change({ kind: 'enable' });
+      if (!expected || one.name !== 'AuthDisable') continue;
+      // The server makes a new key for tokens.
+      await stage.change({ kind: 'enable' });
+      who.token = await stage.token(who.name);
     }
   }
 }

@@ -28,7 +28,9 @@ test('results carry the ids of their calls, and those of a turn leave in one sen
 
 test('the machine answers, errors included, as it would anywhere', async () => {
   const talker = new Talker();
-  const [result] = await talker.exchange(talker.inSession(call(1, 'put', { key, keepValue: true })));
+  const [result] = await talker.exchange(
+    talker.inSession(call(1, 'put', { key, keepValue: true })),
+  );
   assert.equal([result?.error?.code, result?.isApplied], ['NOT_FOUND', true]);
 });
 
@@ -81,7 +83,10 @@ test('operators get what they asked for, their calls are counted as others are',
   await talker.settle();
   assert.equal(talker.errors(), [[4, 'OVERLOADED']]);
   const [plan, state, history, policy] = talker.results.flatMap(({ response }) => response ?? []);
-  assert.equal([plan.outcome, state.state, history.rows, policy.settings], ['rest', 'voter', [], []]);
+  assert.equal(
+    [plan.outcome, state.state, history.rows, policy.settings],
+    ['rest', 'voter', [], []],
+  );
 });
 
 test('many small records may together be larger than the limit of one', async () => {

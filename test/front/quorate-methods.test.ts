@@ -74,7 +74,12 @@ test('a transaction takes one branch, also a nested one, and returns each result
     compares: [{ key: 't/a', version: 0 }],
     success: [
       { put: { key: 't/a', value: '1' } },
-      { txn: { compares: [{ key: 't/a', value: '1' }], failure: [{ add: { key: 't/n', amount: -5 } }] } },
+      {
+        txn: {
+          compares: [{ key: 't/a', value: '1' }],
+          failure: [{ add: { key: 't/n', amount: -5 } }],
+        },
+      },
       { get: { key: 't/', prefix: true, count_only: true } },
     ],
     failure: [{ delete: { key: 't/a', prev_kv: true } }],
@@ -105,7 +110,10 @@ test('a transaction with a fence works only while the lock is held', async () =>
   assert.equal(await client.call('Txn', once), first);
   assert.is((await client.call('Txn', read)).results[0].get.count, 1);
   await client.call('Unlock', fence);
-  assert.equal([await client.failure('Txn', write), await client.failure('Txn', read)], [fenced, fenced]);
+  assert.equal(
+    [await client.failure('Txn', write), await client.failure('Txn', read)],
+    [fenced, fenced],
+  );
   assert.is(await client.failure('Add', { key, amount: 1, fence }), fenced);
   assert.is(await valueAt('fenced'), '1');
 });
@@ -139,36 +147,46 @@ test('transactions that are nested too deep are rejected, at every depth', async
   for (let depth = 1; depth <= 6000; depth++) {
     const op = new BinaryWriter().uint32(0x3a).bytes(request).finish();
     request = new BinaryWriter().uint32(0x12).bytes(op).finish();
-    if (depth % 500 !== 0 && depth !== 100) continue;
+    if (depth % 500 !== 0 && depth !== 40) continue;
     const { error } = await line.ask({ method: 'Txn', request });
-    assert.is(error?.code, depth === 100 ? undefined : 'BAD_REQUEST', `depth ${depth}`);
+    assert.is(error?.code, depth === 40 ? undefined : 'BAD_REQUEST', `depth ${depth}`);
   }
 });
 
-test('a stored response that is too deep for JSON fails only its call', async () => {
-  let txn = {};
-  for (let depth = 0; depth < 100; depth++) txn = { success: [{ op: { $case: 'txn', value: txn } }] };
-  const put = { $case: 'put', value: { key: bytes('deep') } } as const;
-  const success = [{ op: put }, { op: { $case: 'txn', value: txn } }] as const;
-  await using line = await openBatch(address, undefined);
-  assert.is((await line.ask(call(0, 'txn', { success, idempotencyKey: 'deep' }))).error, null);
-  await post('txn', { success: [{ put: { key: 'deep' } }], idempotency_key: 'deep' });
-  assert.is((await client.call('Get', { key: bytes('deep') })).keys[0].version, 1);
+test('the response to the deepest transaction fits JSON', async () => {
+  let txn: object = { success: [{ get: { key: 'ready' } }] };
+  let answered = 0;
+  for (let depth = 1; depth <= 52; depth++) {
+    if ((await post('txn', txn)).succeeded) answered = depth;
+    txn = { success: [{ txn }] };
+  }
+  assert.is(answered, 49);
 });
 
 test('a number is added once for each idempotency key, and only to a number', async () => {
   const add = { key: 'sum', amount: '-3', idempotency_key: 'a' };
-  assert.equal([await post('add', add), await post('add', add)], [{ value: '-3' }, { value: '-3' }]);
+  assert.equal(
+    [await post('add', add), await post('add', add)],
+    [{ value: '-3' }, { value: '-3' }],
+  );
   assert.is((await client.call('Add', { key: bytes('sum'), amount: 10 })).value, 7);
   await post('put', { key: 'word', value: 'a' });
   for (const key of ['sum', 'word']) {
-    assert.is.not(await client.failure('Add', { key: bytes(key), amount: 2 ** 53 - 1 }), 'no error');
+    assert.is.not(
+      await client.failure('Add', { key: bytes(key), amount: 2 ** 53 - 1 }),
+      'no error',
+    );
   }
   assert.equal([await valueAt('sum'), await valueAt('word')], ['7', 'a']);
 });
 
 test('a semaphore has as many holders as all agree on', async () => {
-  const ask = async (more: object) => ({ name: 'two', holders: 2, lease: await newLease(), ...more });
+  const ask = async (more: object) => ({
+    name: 'two',
+    holders: 2,
+    lease: await newLease(),
+    ...more,
+  });
   const first = await client.call('Lock', await ask({}));
   const second = await client.call('Lock', await ask({}));
   assert.is(await client.failure('Lock', await ask({ wait_millis: 0 })), 'ABORTED LOCKED');
@@ -182,22 +200,22 @@ test('a semaphore has as many holders as all agree on', async () => {
 
 test('an election has one leader after the other, and observers see each value', async () => {
   const name = 'president';
-  const valueOf = ({ leader }: Message) => leader && String(leader.value);
+  const valueIn = ({ leader }: Message) => leader && String(leader.value);
   await using observer = listen('Observe', { name });
-  assert.is(valueOf(await observer.next()), null);
+  assert.is(valueIn(await observer.next()), null);
   const fence = await client.call('Campaign', { name, lease: await newLease(), value: bytes('a') });
   const next = client.call('Campaign', { name, lease: await newLease(), value: bytes('c') });
   const elected = await observer.next();
-  assert.equal([valueOf(elected), elected.leader.create_revision], ['a', fence.token]);
+  assert.equal([valueIn(elected), elected.leader.create_revision], ['a', fence.token]);
   await client.call('Proclaim', { fence, value: bytes('b') });
-  assert.is(valueOf(await observer.next()), 'b');
+  assert.is(valueIn(await observer.next()), 'b');
   assert.is((await post('get-leader', { name })).leader.value, 'b');
   await client.call('Unlock', fence);
   assert.ok((await next).token > fence.token);
-  assert.is(valueOf(await observer.next()), 'c');
+  assert.is(valueIn(await observer.next()), 'c');
   assert.is(await client.failure('Proclaim', { fence, value: bytes('d') }), fenced);
   await using resumed = listen('Observe', { name, revision: elected.revision });
-  assert.equal([await resumed.next(), await resumed.next()].map(valueOf), ['a', 'b']);
+  assert.equal([await resumed.next(), await resumed.next()].map(valueIn), ['a', 'b']);
 });
 
 test('a consumer waits, takes a record, and acknowledges it together with its result', async () => {
@@ -225,7 +243,8 @@ test('a consumer waits, takes a record, and acknowledges it together with its re
 
 test('streams with a prefix are followed in the order of the log, from any position', async () => {
   const append = (stream: string) => client.call('Append', { stream, records: [bytes('r')] });
-  const placesOf = ({ records }: Message) => records.map((one: Message) => `${one.stream} ${one.seq}`);
+  const placesOf = ({ records }: Message) =>
+    records.map((one: Message) => `${one.stream} ${one.seq}`);
   for (const stream of ['p/b', 'other', 'p/a']) await append(stream);
   await client.call('GetStream', { stream: 'p/a' });
   await using follow = listen('FollowPrefix', { prefix: 'p/' });
@@ -248,7 +267,7 @@ test('a stream is sealed, opened again and limited', async () => {
   await client.call('OpenView', { ...append, view: state.views.at(-1).view });
   await client.call('Append', append);
   const limited = await post('set-retention', { stream: 'views', retention: { records_max: 1 } });
-  assert.equal([limited.state.retention, limited.state.views.length], [{ records_max: '1' }, 2]);
+  assert.equal([limited.state.retention, limited.state.first_seq], [{ records_max: '1' }, '4']);
 });
 
 test('a lease with any id is granted, renewed, listed and revoked', async () => {
@@ -258,7 +277,9 @@ test('a lease with any id is granted, renewed, listed and revoked', async () => 
     await post('put', { key: 'leased', lease });
     assert.is((await post('get', { key: 'leased' })).keys[0].lease, lease);
     assert.equal(await post('keep-alive', { lease }), { lease, ttl_millis: '10000' });
-    assert.equal((await post('renew-leases', { leases: ['7', lease] })).ttl_millis.slice(1), ['10000']);
+    assert.equal((await post('renew-leases', { leases: ['7', lease] })).ttl_millis.slice(1), [
+      '10000',
+    ]);
     const { keys, remaining_millis: left } = await post('get-lease', { lease, with_keys: true });
     assert.equal([keys, left > 0], [['leased'], true]);
     assert.ok((await post('list-leases')).leases.includes(lease), lease);
@@ -293,7 +314,12 @@ test('a text that is too long is rejected by each method that would keep it or p
 test('a batch that its client has ended still answers, and then ends', async () => {
   const login = { user: { name: 'ann' } };
   const put = call(1, 'put', { key: bytes('last') });
-  const rows = [[{}, 0], [login, 0], [{ calls: [put] }, 1], [{ ...login, calls: [put] }, 1]] as const;
+  const rows = [
+    [{}, 0],
+    [login, 0],
+    [{ calls: [put] }, 1],
+    [{ ...login, calls: [put] }, 1],
+  ] as const;
   for (const [message, count] of rows) {
     const batch = client.pipeline('Batch');
     batch.end(message);
@@ -324,7 +350,8 @@ test('operators see the cluster, and change its policy and its leader', async ()
   }
   await post('transfer-leader', { name: self.name });
   assert.is((await client.call('Plan')).leader, self.name);
-  await client.call('RemoveMember', { name: leader.name });
+  assert.match(await client.failure('RemoveMember', leader), /^FAILED_PRECONDITION/);
+  await client.call('RemoveMember', { name: leader.name, force: true });
   const { rows } = await client.call('History');
   assert.ok(rows.some(({ voters }: Message) => !voters.includes(leader.name)));
 });

@@ -60,7 +60,9 @@ test('a change is sent to a client once, whatever the number of its watches', as
   await stage.told({ id: 2, cancel: true }, watch(4, { previous: true }));
   await stage.put('2');
   const results = await stage.exchange();
-  const previous = results.map(({ id, response }) => `${id}: ${response.changes[0].previous?.version}`);
+  const previous = results.map(
+    ({ id, response }) => `${id}: ${response.changes[0].previous?.version}`,
+  );
   assert.equal(previous.sort(), ['1: undefined', '3: undefined', '4: 1']);
 });
 
@@ -99,15 +101,15 @@ test('no progress is reported to a watch that is behind, ahead, or within a revi
   };
   const often = { progressMillis: 100 };
   await stage.told(watch(1, often), watch(2, { ...often, fromRevision: 7 }), watch(3, often));
-  const next = async (): Promise<string[]> => {
+  const afterTimer = async (): Promise<string[]> => {
     await stage.clock.pass(100);
     return stage.told();
   };
-  assert.equal(await next(), ['3: up to 5']);
+  assert.equal(await afterTimer(), ['3: up to 5']);
   behind = [];
   const pair = { key, value: key, createRevision: 6, modRevision: 6, version: 1, lease: 0 };
   listeners[0]?.reported(3, { revision: 6, rows: [{ kind: 'put', pair }], more: true });
-  assert.equal(await next(), ['3: 6', '1: up to 5']);
+  assert.equal(await afterTimer(), ['3: 6', '1: up to 5']);
 });
 
 test('with its stream a watch has ended', async () => {

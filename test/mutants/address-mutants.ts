@@ -27,10 +27,10 @@ export const addressMutants: readonly Mutant[] = [
   {
     name: 'loopback-told-to-clients',
     traps: [],
-    file: 'src/front/native/native-connection.ts',
-    from: 'replyFrame(this.#stream.isOnThisHost ? reply : replyBeyondHost(reply))',
-    to: 'replyFrame(reply)',
-    killer: { file: 'front/native-front.test.ts', test: 'loopback addresses are told only' },
+    file: 'src/front/quorate/batch.ts',
+    from: 'this.client.isOnThisHost ? error : errorBeyondHost(error)',
+    to: 'error',
+    killer: { file: 'front/batch.test.ts', test: 'loopback addresses are told only' },
     why: 'a client goes to whatever listens on its own machine',
   },
   {

@@ -7,7 +7,6 @@ import type { Mutant } from './mutant.js';
 const auth = 'src/machine/auth/auth.ts';
 const needs = 'src/machine/commands/built-commands.ts';
 const gate = 'src/front/base/gate.ts';
-const native = 'src/front/native/native-access.ts';
 const logins = 'src/front/base/logins.ts';
 const guard = 'src/front/grpc/guarded-calls.ts';
 const passwords = 'src/server/auth/passwords.ts';
@@ -159,10 +158,10 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     why: 'a server that is behind tells a client that it lacks a permission that it has',
   },
   {
-    name: 'auth-unlisted-method-allowed',
+    name: 'auth-root-method-allowed',
     file: guard,
-    from: 'guard.rules[name] ?? needsRoot',
-    to: "guard.rules[name] ?? ('user' as Rule)",
+    from: "rule === 'root' ? rule : []",
+    to: '[]',
     killer: inTable,
     why: 'any user takes a snapshot, or removes members',
   },
@@ -192,9 +191,9 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-library-is-root',
-    file: 'src/server/fronts.ts',
-    from: 'stream.proof?.hasSecret === true',
-    to: 'stream.isOnThisHost',
+    file: 'src/transport/clients/client-acceptor.ts',
+    from: 'const isRoot = this.#withSecret.has(socket);',
+    to: 'const isRoot = true;',
     killer: atServer('only gets the status'),
     why: 'the library gets around the users of an open cluster',
   },
@@ -256,25 +255,25 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-foreign-session',
-    file: native,
-    from: 'if (this.#owns(command)) return',
-    to: 'return',
+    file: 'src/front/quorate/sessions.ts',
+    from: 'owns(this.#backend, pass, session) ? null : foreignSession',
+    to: 'null',
     killer: ofLogins('idempotency key of another'),
     why: 'a user writes as root, in a session whose number it has guessed',
   },
   {
-    name: 'auth-native-free-after-start',
-    file: native,
-    from: 'if (!isAboutServers && !this.#gate.local.hasCaughtUp) return false;',
-    to: '',
-    killer: atGate('no native change unchecked'),
-    why: 'a server that has just started shows its snapshot to users who have lost their access',
+    name: 'auth-session-free-after-start',
+    file: 'src/front/quorate/sessions.ts',
+    from: 'return !isNew && pass.mayBegin(this.#need);',
+    to: 'return !isNew && pass.denial(this.#need) === null;',
+    killer: { file: 'front/gate.test.ts', test: 'no change of a batch unchecked' },
+    why: 'a server that has just started passes on writes by the permissions of its snapshot',
   },
   {
-    name: 'auth-native-unchecked-while-off',
-    file: native,
-    from: 'if (this.isRoot) return replica.execute(bytes, answer);',
-    to: 'if (this.isRoot || !this.#gate.hasUsers) return replica.execute(bytes, answer);',
+    name: 'auth-session-unchecked-while-off',
+    file: 'src/front/quorate/sessions.ts',
+    from: 'if (pass.isRoot || session === opened.get(pass)) return true;',
+    to: 'if (pass.isRoot || replica.auth?.state.tokenKey == null) return true;',
     killer: atGate('is cut off while'),
     why: 'anyone makes itself root at a server that has not learned that authentication is on',
   },
@@ -335,20 +334,15 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     why: 'a client with neither a certificate nor a password writes to the log',
   },
   {
-    name: 'auth-native-reader-stays',
-    file: native,
-    from: 'return earlier.some(isLost);',
-    to: 'return false;',
-    killer: inWorlds,
+    name: 'auth-reader-stays',
+    file: 'src/front/grpc/guarded-calls.ts',
+    from: 'onAuthChanged(() => this.#mayAnswer());',
+    to: 'onAuthChanged(() => void (this.#checked = this.#auth));',
+    killer: {
+      file: 'access/logins.test.ts',
+      test: 'a watch and a follow end with their permission',
+    },
     why: 'a watch or a follow of the library goes on without its permission',
-  },
-  {
-    name: 'auth-native-read-checked-once',
-    file: 'src/front/native/native-connection.ts',
-    from: 'showsData ? this.#deps.access.denial(request, null) : null',
-    to: 'null as ErrorInfo | null',
-    killer: ofLogins('attaches meanwhile'),
-    why: 'a user sees the keys of another, which were attached to a lease during its read',
   },
   {
     name: 'auth-link-for-any-user',

@@ -7,6 +7,7 @@ import { addressMutants } from './address-mutants.js';
 import { argumentMutants } from './argument-mutants.js';
 import { authMutants } from './auth-mutants.js';
 import { backupMutants } from './backup-mutants.js';
+import { batchMutants } from './batch-mutants.js';
 import { bootstrapMutants } from './bootstrap-mutants.js';
 import { checkpointMutants } from './checkpoint-mutants.js';
 import { cleanerMutants } from './cleaner-mutants.js';
@@ -91,6 +92,7 @@ export const mutants: readonly Mutant[] = [
   ...connectMutants,
   ...consoleMutants,
   ...frontMutants,
+  ...batchMutants,
   ...authMutants,
   ...etcdMutants,
 ];

@@ -38,9 +38,9 @@ export const processMutants: readonly Mutant[] = [
   {
     name: 'full-server-shuts-operators-out',
     traps: [],
-    file: 'src/front/native/native-connection.ts',
-    from: 'if (this.#stream.clientsMax != null && !forOperators.has(request.type)) {',
-    to: 'if (this.#stream.clientsMax != null) {',
+    file: 'src/front/quorate/batch.ts',
+    from: 'this.#clientsMax !== null && !forOperators.has(name)',
+    to: 'this.#clientsMax !== null',
     killer: { file: fullServer, test: 'operators are served by a full server' },
     why: 'nobody can find out why a server takes no clients',
   },

@@ -183,7 +183,7 @@ export const rowMutants: readonly Mutant[] = [
     name: 'old-refusal-hits-the-filler',
     traps: [],
     file: 'src/client/link/session.ts',
-    from: 'command.isFiller && command.id !== id',
+    from: 'command.isSkipped && command.id !== id',
     to: 'false',
     killer: { file: 'client/refusals.test.ts', test: 'many writes to a full store fail' },
     why: 'a full store ends the session, and leaves the deletion in doubt',

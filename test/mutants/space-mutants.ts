@@ -199,7 +199,7 @@ export const spaceMutants: readonly Mutant[] = [
     name: 'dead-write-keeps-a-trim-out',
     traps: [],
     file: 'src/client/link/session.ts',
-    from: '    else if (isGivenUp(command, error)) this.#replaceByFiller(command, error);\n',
+    from: '    else if (isGivenUp(command, error)) this.#skip(command, error);\n',
     to: '',
     killer: { file: 'client/refusals.test.ts', test: 'a write that nobody waits for any more' },
     why: 'anyone who wrote into a full disk cannot trim it',

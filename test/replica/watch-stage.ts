@@ -11,7 +11,11 @@ import type { Machine } from '../../src/machine/machine.js';
 import type { ClientWatches, WatchListener } from '../../src/replica/api.js';
 import { ReadHolds } from '../../src/replica/reads/read-holds.js';
 import { KeyWatches } from '../../src/replica/watches/key-watches.js';
-import { type WatchRequest, type WatchRow, watchedBytes } from '../../src/wire/client/client-messages.js';
+import {
+  type WatchRequest,
+  type WatchRow,
+  watchedBytes,
+} from '../../src/wire/client/client-messages.js';
 import { Bench, text } from '../machine/fixtures.js';
 import { HandClock } from './hand-clock.js';
 
@@ -115,7 +119,11 @@ export class WatchingClient implements WatchListener {
   }
 
   /** Begins a watch of `from`, or what `request` says. */
-  watch(id: number, from: string, given: Partial<WatchRequest> & { credit?: number } = {}): Reported {
+  watch(
+    id: number,
+    from: string,
+    given: Partial<WatchRequest> & { credit?: number } = {},
+  ): Reported {
     const { credit = 1_000_000_000, ...request } = given;
     const usual = { end: null, revision: 1, only: null, previous: false };
     const reported = new Reported({ key: Buffer.from(from, 'latin1'), ...usual, ...request });

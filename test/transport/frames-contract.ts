@@ -4,17 +4,7 @@
 
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
-import {
-  type ContractWorld,
-  down,
-  flood,
-  type InWorld,
-  linked,
-  type Peer,
-  quick,
-  rejection,
-  start,
-} from './contract-world.js';
+import { down, flood, type InWorld, linked, start } from './contract-world.js';
 import { bytes, text, within } from './transport-world.js';
 
 /** Frames between servers: order, limits, overflow. */

@@ -3,13 +3,7 @@
  */
 
 import * as fc from 'fast-check';
-import type {
-  HistoryRow,
-  PlanReport,
-  PolicyReport,
-  QuorumReport,
-  WhyReport,
-} from '../../src/wire/client/client-messages.js';
+import type { PlanReport, QuorumReport, WhyReport } from '../../src/wire/client/client-messages.js';
 import { counter, line } from './basic-arbitraries.js';
 
 const names = fc.array(line, { maxLength: 4 });
@@ -50,28 +44,4 @@ export const why: fc.Arbitrary<WhyReport> = fc.record({
     'unknown' as const,
   ),
   lines: names,
-});
-
-/** One configuration of the past. */
-export const row: fc.Arbitrary<HistoryRow> = fc.record({
-  index: counter,
-  term: counter,
-  timeMillis: counter,
-  voters: names,
-  learners: names,
-  joint: fc.boolean(),
-  reason: line,
-});
-
-/** The policy as a server has it. */
-export const policy: fc.Arbitrary<PolicyReport> = fc.record({
-  index: counter,
-  words: fc.array(
-    fc.record({
-      name: line,
-      value: line,
-      from: fc.constantFrom('default' as const, 'log' as const, 'ignored' as const),
-    }),
-    { maxLength: 4 },
-  ),
 });

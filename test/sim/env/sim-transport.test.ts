@@ -6,13 +6,12 @@
 
 import { suite } from 'uvu';
 import { Rng } from '../../../src/base/rng.js';
-import type { ClientDialer, Transport } from '../../../src/transport/api/transport.js';
+import type { Transport } from '../../../src/transport/api/transport.js';
 import type { ContractWorld } from '../../transport/contract-world.js';
 import { transportContract } from '../../transport/transport-contract.js';
 import { Trace } from '../trace.js';
 import { Network } from './network.js';
 import { Scheduler } from './scheduler.js';
-import { simDialer } from './sim-dialer.js';
 import { SimProcess } from './sim-process.js';
 import { SimTransport } from './sim-transport.js';
 
@@ -31,7 +30,6 @@ function createWorld(): ContractWorld {
   const begun = performance.now();
   const clock = setInterval(() => scheduler.run(performance.now() - begun), 1);
   const transports: Transport[] = [];
-  const dialers: ClientDialer[] = [];
   let hosts = 0;
   const party = (name: string): { host: number; process: SimProcess } => {
     hosts += 1;
@@ -60,14 +58,8 @@ function createWorld(): ContractWorld {
     queueBytesMax,
     create: async (name) => create(`peer-${name}`, `${name}:1`),
     recreate: async (old) => create(old.self, old.addresses()[0] as string),
-    dialer: () => {
-      const dialer = simDialer(party('client'), network, queueBytesMax);
-      dialers.push(dialer);
-      return dialer;
-    },
     deadAddress: async () => 'nobody:1',
     end: async () => {
-      for (const dialer of dialers) await dialer.stop();
       for (const transport of transports) await transport.stop();
       clearInterval(clock);
     },

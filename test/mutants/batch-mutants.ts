@@ -1,0 +1,108 @@
+/**
+ * Mutants of Batch: who owns a session, what a skip does, the progress of watches, and limits.
+ */
+
+import type { Mutant } from './mutant.js';
+
+/** Rules of batches and their sessions, each broken. */
+export const batchMutants: readonly Mutant[] = [
+  {
+    name: 'batch-closes-foreign-session',
+    traps: [],
+    file: 'src/front/quorate/sessions.ts',
+    from: 'if (!owns(backend, passOf(call), session)) throw failure(foreignSession);',
+    to: '',
+    killer: { file: 'access/logins.test.ts', test: 'idempotency key of another' },
+    why: 'a user ends the session of another',
+  },
+  {
+    name: 'batch-session-without-caller',
+    traps: [],
+    file: 'src/front/quorate/sessions.ts',
+    from: 'execute(isRoot ? {',
+    to: 'execute(true ? {',
+    killer: { file: 'front/gate.test.ts', test: 'is cut off while' },
+    why: 'the machine does not check the writes of a user',
+  },
+  {
+    name: 'batch-forbidden-write-in-log',
+    traps: [],
+    file: 'src/front/quorate/sessions.ts',
+    from: 'error ?? pass.denial(this.#need)',
+    to: 'error',
+    killer: { file: 'access/logins.test.ts', test: 'never reaches the log' },
+    why: 'a user without permissions fills the disk',
+  },
+  {
+    name: 'batch-login-outlasts-its-password',
+    traps: [],
+    file: 'src/front/quorate/batch.ts',
+    from: '!isSame || this.pass.denial(() => []) !== null',
+    to: '!isSame',
+    killer: { file: 'access/logins.test.ts', test: 'ends with its login' },
+    why: 'a client never logs in with its new password',
+  },
+  {
+    name: 'batch-skip-writes',
+    traps: [],
+    file: 'src/front/quorate/sessions.ts',
+    from: 'item.skip ? noKeys : method.write.order(this.request as never)',
+    to: 'method.write.order(this.#decoded() as never)',
+    killer: { file: 'front/sessions.test.ts', test: 'a skip uses up its number' },
+    why: 'a write is applied after its caller was told that it failed',
+  },
+  {
+    name: 'batch-skip-hides-a-copy',
+    traps: [],
+    file: 'src/front/quorate/sessions.ts',
+    from: 'this.#item.skip && isEmpty',
+    to: 'this.#item.skip',
+    killer: { file: 'front/sessions.test.ts', test: 'a skip after a copy' },
+    why: 'a write is reported as failed although it was applied',
+  },
+  {
+    name: 'batch-gap-counts-as-applied',
+    traps: [],
+    file: 'src/front/quorate/sessions.ts',
+    from: 'isApplied: !notAdmitted.has(reply.error.code)',
+    to: 'isApplied: true',
+    killer: { file: 'front/sessions.test.ts', test: 'behind a gap' },
+    why: 'a write is not repeated, and its session is stuck',
+  },
+  {
+    name: 'batch-progress-within-a-revision',
+    traps: [],
+    file: 'src/front/quorate/watch-method.ts',
+    from: 'watch.isWithinRevision || ',
+    to: '',
+    killer: { file: 'front/watch.test.ts', test: 'is behind, ahead, or within' },
+    why: 'a client takes half a revision for a whole one',
+  },
+  {
+    name: 'batch-progress-goes-back',
+    traps: [],
+    file: 'src/front/quorate/watch-method.ts',
+    from: 'if (revision < watch.revision) continue;',
+    to: '',
+    killer: { file: 'front/watch.test.ts', test: 'is behind, ahead, or within' },
+    why: 'a watch resumes at a revision that it has had',
+  },
+  {
+    name: 'batch-cancel-frees-a-read',
+    traps: [],
+    file: 'src/front/quorate/batch.ts',
+    from: "call?.kind === 'requests' ? undefined : call?.cancel()",
+    to: 'call?.cancel()',
+    killer: { file: 'front/batch.test.ts', test: 'by cancelling them' },
+    why: 'one client starts any number of scans',
+  },
+  {
+    name: 'batch-requests-without-limit',
+    traps: [],
+    file: 'src/front/quorate/batch.ts',
+    from: 'else if (this.#requestsBytes >= requestsBytesMax) break;',
+    to: '',
+    killer: { file: 'front/batch.test.ts', test: 'take much memory' },
+    why: 'a few megabytes of requests fill the heap',
+  },
+];
