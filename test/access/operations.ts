@@ -59,6 +59,8 @@ export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   ListLeases: ['read all-keys', {}],
   RevokeLease: ['write key', { lease: leases.ofKey }],
   Lock: ['read lock, write lock', { name: 'l', lease: leases.bare }],
+  JoinQueue: ['read lock, write lock', { name: 'l', lease: leases.bare }],
+  AwaitTurn: ['read lock', { name: 'l', position: { token: 1 } }],
   Unlock: ['read lock, write lock', { key: text('lock/l//1'), token: 1 }],
   Campaign: [elects, { name: 'l', lease: leases.ofCandidate }],
   Proclaim: [elects, { fence: { key: text('election/l//1'), token: 1 }, value: key }],

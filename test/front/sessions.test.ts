@@ -8,7 +8,7 @@ import { type BatchCall, call, type Result } from './batch-line.js';
 import { Talker } from './talker.js';
 
 const key = Buffer.from('k');
-const consumer = { stream: 'log', group: 'g', lease: 1 };
+const consumer = { stream: 'log', group: 'g', lease: '1' };
 
 /** What became of a write, in short. */
 function fateOf({ error, isApplied, isSkipped }: Result): string {

@@ -3,35 +3,19 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { isOneLine } from '../../base/one-line.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
-import { nameBytesMax } from '../../wire/bytes/text-limits.js';
 import type { OperatorReply, OperatorRequest } from '../../wire/client/client-messages.js';
 import { type Backend, statusFor } from '../grpc/api.js';
 import { passOf, type Rule } from '../grpc/guarded-calls.js';
-import {
-  badRequest,
-  consistencyOf,
-  failure,
-  type Methods,
-  manyRows,
-  orFail,
-  shortText,
-} from './calls.js';
+import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
 
 /** Returns a link to the console; null: it is off. @param hasToken it logs in as root */
 export type ConsoleLink = (hasToken: boolean) => string | null;
 
 /** Several times what all settings take together. */
 const policyBytesMax = 4096;
-
-/** A name as it can be passed to the leader. @throws GrpcFailure */
-function memberName(name: string): string {
-  if (shortText('name', name, nameBytesMax) !== '' && isOneLine(name)) return name;
-  throw badRequest('give the name of a member, as one line');
-}
 
 /** The methods by their names. */
 export function clusterMethods({ replica, gate }: Backend, consoleLink: ConsoleLink) {
@@ -64,8 +48,7 @@ export function clusterMethods({ replica, gate }: Backend, consoleLink: ConsoleL
     },
     why: {
       rule: 'user',
-      handle: ({ name }, call) =>
-        operate(call, [{ type: 'why', name: memberName(name) }, 'why'], ({ why }) => why),
+      handle: ({ name }, call) => operate(call, [{ type: 'why', name }, 'why'], ({ why }) => why),
     },
     history: {
       rule: 'user',
@@ -83,16 +66,9 @@ export function clusterMethods({ replica, gate }: Backend, consoleLink: ConsoleL
       () => [toWrite(action('policy'))],
       ({ text }) => ({ type: 'setPolicy', text: shortText('text', text, policyBytesMax) }),
     ),
-    transferLeader: changing(toChangeMembers, ({ name }) => ({
-      type: 'transferLeader',
-      to: name && memberName(name),
-    })),
-    leave: changing(toChangeMembers, ({ name }) => ({ type: 'leave', name: memberName(name) })),
-    removeMember: changing(toChangeMembers, ({ name, force }) => ({
-      type: 'removeMember',
-      name: memberName(name),
-      force,
-    })),
+    transferLeader: changing(toChangeMembers, ({ name }) => ({ type: 'transferLeader', to: name })),
+    leave: changing(toChangeMembers, ({ name }) => ({ type: 'leave', name })),
+    removeMember: changing(toChangeMembers, (request) => ({ type: 'removeMember', ...request })),
 
     backup: {
       rule: 'root',

@@ -16,7 +16,6 @@ import { createReadStream } from 'node:fs';
 import { revisionSkippedMax } from '../../base/limits.js';
 import type { Machine } from '../../machine/machine.js';
 import { WireError } from '../../wire/bytes/wire-error.js';
-import type { Reported } from '../offline/backup.js';
 
 /** The entries of `meta` with the revision of the last compaction, begun and completed. */
 export const compactionNames = ['finishedCompactRev', 'scheduledCompactRev'];
@@ -51,7 +50,11 @@ export function subRevisionOf(position: Uint8Array): number {
 }
 
 /** The SHA-256 of the first `length` bytes of a file. */
-export async function hashOf(file: string, length: number, reported: Reported): Promise<Buffer> {
+export async function hashOf(
+  file: string,
+  length: number,
+  reported: (bytes: number, total: number) => void,
+): Promise<Buffer> {
   const hash = createHash('sha256');
   const stream = createReadStream(file, { end: length - 1, highWaterMark: 1024 * 1024 });
   for await (const chunk of stream) {
