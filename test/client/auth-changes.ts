@@ -10,11 +10,11 @@ export type Change = Exclude<AuthChange, { readonly kind: 'enable' }> | { readon
 
 /** Makes a change, within the time limit of the client. */
 export function changeAuth(client: Client, change: Change, timeoutMillis?: number): Promise<void> {
-  const request = { $case: change.kind, value: valueOf(change) };
+  const request = { $case: change.kind, value: bodyOf(change) };
   return client.changeAuth(request as never, { timeoutMillis, signal: undefined });
 }
 
-function valueOf(change: Change): unknown {
+function bodyOf(change: Change): unknown {
   if (change.kind === 'deleteUser') return change.user;
   if (change.kind === 'addRole' || change.kind === 'deleteRole') return change.role;
   return change.kind === 'revokePermission' ? { ...change, permission: change.range } : change;
