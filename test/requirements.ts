@@ -45,7 +45,8 @@ export function findPrograms(name: string): readonly string[] {
   return directories.map((directory) => join(directory, name)).filter((path) => existsSync(path));
 }
 
-/** The first Python on the PATH that has these modules. Version managers often hide the system's. */
+/** The first Python on the PATH that has these modules. Version managers often hide the
+ * system's. */
 export function findPython(...modules: readonly string[]): string | undefined {
   return findPrograms('python3').find((path) => succeeds(path, '-c', `import ${modules}`));
 }

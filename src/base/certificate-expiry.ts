@@ -2,9 +2,6 @@
  * The ends of certificates, as the status of a server reports them.
  */
 
-/** All values of `CertificateExpiry.of`. */
-export const certificateKinds = ['server', 'authority', 'client'] as const;
-
 /** The first end of a certificate of one kind. */
 export interface CertificateExpiry {
   /** Whose it is: the server's, that of an authority for its clients, or that of a client that was

@@ -1,6 +1,6 @@
 /**
- * The messages in the body of a gRPC response, for our clients. Each has a prefix: a byte that marks
- * compression, which they do not ask for, and its length. Source: grpc.io, "gRPC over HTTP2".
+ * The messages in the body of a gRPC response, for our clients. Each has a prefix: a byte that
+ * marks compression, which they do not ask for, and its length. Source: grpc.io, "gRPC over HTTP2".
  */
 
 import { joinBytes } from '../base/join-bytes.js';

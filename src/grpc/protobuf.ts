@@ -86,7 +86,8 @@ export function decodeCopying<T>(type: MessageType<T>, bytes: Uint8Array): T {
   return read(type, new CopyingReader(bytes));
 }
 
-/** The same as `decode` for a message from a client. @throws ProtobufError also if it has too many fields */
+/** The same as `decode` for a message from a client. @throws ProtobufError also if it has too many
+ * fields */
 export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array): T {
   const reader = new BinaryReader(bytes, strictUtf8);
   if (bytes.length > requestFieldsMax) {

@@ -36,7 +36,8 @@ export function installedOf(chosen: readonly Contender[]): readonly Contender[] 
   return chosen.filter(({ about }) => about() !== null);
 }
 
-/** Describes the machine and the systems. @returns these lines @throws Error if none is installed */
+/** Describes the machine and the systems. @returns these lines @throws Error if none is
+ * installed */
 export function introduce(chosen: readonly Contender[], reporter: Reporter): readonly string[] {
   const lines = machineLines(describeMachine()).concat(
     chosen.map(({ name, about }) => {

@@ -338,7 +338,7 @@ test('only a few calls for the status are answered in one turn', async () => {
   }
 });
 
-test('a server shows that it is alive while its client waits or follows, and only then', async () => {
+test('a server shows it is alive while its client waits or follows, and only then', async () => {
   const talker = new Talker();
   const sendsInTenSeconds = async (...calls: BatchCall[]): Promise<number> => {
     await talker.exchange(...calls);

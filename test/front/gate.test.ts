@@ -130,7 +130,7 @@ const makeRoot = batched(1, 'changeAuth', { change: { $case: 'grantRole', value:
 const inSession = (session: number) => ({ ...makeRoot, id: 2, session, sequence: 1 });
 const setPolicy = batched(3, 'setPolicy', { text: 'voters=1' });
 
-test('a server that has just started passes on no change of a batch unchecked, and no read', async () => {
+test('after its start, a server passes on no change of a batch unchecked, and no read', async () => {
   const cluster = new Cluster();
   cluster.log.push(enable);
   const started = (): Gate => {
@@ -153,7 +153,7 @@ test('a server that has just started passes on no change of a batch unchecked, a
   }
 });
 
-test('a server that is cut off while authentication begins passes on nothing unchecked', async () => {
+test('a server cut off while authentication begins passes on nothing unchecked', async () => {
   const gate = new Cluster().server();
   gate.local.start();
   gate.replica.readKeys = () => undefined;

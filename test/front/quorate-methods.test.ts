@@ -288,7 +288,7 @@ test('a lease with any id is granted, renewed, listed and revoked', async () => 
   }
 });
 
-test('a text that is too long is rejected by each method that would keep it or pass it on', async () => {
+test('each method that would keep a text or pass it on rejects one that is too long', async () => {
   await using line = await openBatch(address, undefined);
   const long = 'k'.repeat(300_000);
   const named = ['why', 'leave', 'transferLeader', 'removeMember', 'authenticate'] as const;

@@ -18,7 +18,8 @@ function clusterOf(text: string): FoundCluster {
   return { clusterId, server: 's', address: 's:1', relation: relation as ClusterRelation };
 }
 
-/** The survey of server `m` with key `5`, from `cluster:relation`, `name/key=state` and `silent`. */
+/** The survey of server `m` with key `5`, from `cluster:relation`, `name/key=state` and
+ * `silent`. */
 function surveyOf(text: string): Survey {
   const parts = text.split(' ');
   const others = parts

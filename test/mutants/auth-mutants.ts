@@ -274,7 +274,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/front/quorate/sessions.ts',
     from: 'if (pass.isRoot || session === opened.get(pass)) return true;',
     to: 'if (pass.isRoot || replica.auth?.state.tokenKey == null) return true;',
-    killer: atGate('is cut off while'),
+    killer: atGate('cut off while'),
     why: 'anyone makes itself root at a server that has not learned that authentication is on',
   },
   {

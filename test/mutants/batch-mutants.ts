@@ -21,7 +21,7 @@ export const batchMutants: readonly Mutant[] = [
     file: 'src/front/quorate/sessions.ts',
     from: 'execute(isRoot ? {',
     to: 'execute(true ? {',
-    killer: { file: 'front/gate.test.ts', test: 'is cut off while' },
+    killer: { file: 'front/gate.test.ts', test: 'cut off while' },
     why: 'the machine does not check the writes of a user',
   },
   {

@@ -273,7 +273,8 @@ const testWithPython = testWith(
   tool('grpc_python_plugin', 'grpc'),
 );
 
-/** Generates the modules, and runs an example. Debian's grpc_tools is too old for optional fields. */
+/** Generates the modules, and runs an example. Debian's grpc_tools is too old for optional
+ * fields. */
 async function runPython(server: number, file: string, ...args: string[]): Promise<string> {
   const { folder, all } = servers;
   await promisify(execFile)('protoc', [

@@ -25,7 +25,8 @@ function diskWith(indexes: readonly number[], chunks = 3, bytes = 700): MemoryDi
   return fixture.disk;
 }
 
-/** Loads the snapshot at entry 9. @returns 'good' if it is as it was written, or the error's code */
+/** Loads the snapshot at entry 9. @returns 'good' if it is as it was written, or the error's
+ * code */
 function loadFrom(disk: MemoryDisk): string {
   const { code, header, chunks } = new SnapshotFixture(disk).load(9);
   assert.equal(header, code === 'good' ? headerAt(9) : null);

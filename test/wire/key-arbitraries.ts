@@ -23,7 +23,7 @@ import type {
 import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js';
 
 /** One key, or a range of them. */
-export const range: fc.Arbitrary<KeyRange> = fc.record({ key: bytes, end: fc.option(bytes) });
+const range: fc.Arbitrary<KeyRange> = fc.record({ key: bytes, end: fc.option(bytes) });
 const bound = fc.oneof(fc.constant(0), counter);
 
 /** A put with any options. */
@@ -141,9 +141,6 @@ const txn = transactionOf(fc.oneof(simple, simple, transactionOf(simple)));
 /** Operations that are commands by themselves. */
 export const keyCommandOp = fc.oneof(put, add, append, deleteRange, txn);
 
-/** Operations that a client may ask for outside the log. */
-export const keyQuestion = fc.oneof(question, txn);
-
 const ofEtcd = fc.oneof(
   put.map(({ ttlMillis: _, ...rest }) => rest),
   deleteRange,
@@ -157,7 +154,7 @@ export const etcdQuestion = fc.oneof(
 );
 
 /** A key as it stands. */
-export const pair: fc.Arbitrary<KeyValue> = fc.record({
+const pair: fc.Arbitrary<KeyValue> = fc.record({
   key: bytes,
   value: bytes,
   createRevision: counter,
@@ -212,6 +209,3 @@ const txnResult = resultOf(fc.oneof(simpleResult, resultOf(simpleResult)));
 
 /** Results of commands. */
 export const keyCommandResult = fc.oneof(putResult, added, deleted, txnResult);
-
-/** Results of questions. */
-export const keyAnswer = fc.oneof(found, txnResult);

@@ -141,6 +141,6 @@ export function strange(what: string): QuorateError {
 function limited(call: EncodedCall, code: ErrorCode): EncodedCall {
   const { length } = call.request;
   if (length <= commandBytesMax) return call;
-  const message = `the request cannot be sent: it has ${length} bytes, and may have ${commandBytesMax}`;
-  throw new QuorateError(code, message);
+  const size = `it has ${length} bytes, and may have ${commandBytesMax}`;
+  throw new QuorateError(code, `the request cannot be sent: ${size}`);
 }

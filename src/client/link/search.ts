@@ -36,7 +36,8 @@ export interface SearchDeps {
   reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void>;
   /** Called with what went wrong. After a timeout the server may still answer. */
   failed(address: string, error: unknown): void;
-  /** Every given server has failed, and this one has rejected the client's secret or certificate. */
+  /** Every given server has failed, and this one has rejected the client's secret or
+   * certificate. */
   rejected?(error: QuorateError): void;
   isNeeded(): boolean;
 }

@@ -3,10 +3,10 @@
  * continues behind the last revision received, also on a server that is behind. Invariant: no
  * revision that concerns a watch is skipped, or the watch ends with COMPACTED.
  *
- * Watches that begin at the current revision share the request for it. Writes that the program makes
- * after it began such a watch wait for the answer, or the watch might miss them. The server reports
- * its progress once a second. So a watch of quiet keys resumes from a recent revision, not from one
- * that may be compacted.
+ * Watches that begin at the current revision share the request for it. Writes that the program
+ * makes after it began such a watch wait for the answer, or the watch might miss them. The server
+ * reports its progress once a second. So a watch of quiet keys resumes from a recent revision, not
+ * from one that may be compacted.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -20,7 +20,8 @@ import { keyValueOf } from '../support/messages.js';
 import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';
 
-/** How often the server reports its progress, unless a watch wants that more often, milliseconds. */
+/** How often the server reports its progress, unless a watch wants that more often,
+ * milliseconds. */
 const progressEveryMillis = 1000;
 
 /** The memory of a change besides its keys and values, bytes. */

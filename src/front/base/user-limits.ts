@@ -18,7 +18,8 @@ const uncounted: ReadonlySet<string> = new Set([
   ...['CloseSession', 'Watch'],
 ]);
 
-/** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest timeout. */
+/** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest
+ * timeout. */
 const waitMillisMax = 1000;
 
 /** Who makes a request. A `Pass` is one. */

@@ -501,7 +501,8 @@ function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
   return sendsMany || waits ? 'follows' : 'requests';
 }
 
-/** Estimates the memory of a decoded request. Two bytes on the network can become several hundred. */
+/** Estimates the memory of a decoded request. Two bytes on the network can become several
+ * hundred. */
 function decodedBytes(request: object): number {
   const open = [request];
   let values = 0;

@@ -1,6 +1,6 @@
 /**
- * Serves a call of Batch whose messages come as the frames of a `ClientStream`, without HTTP/2: from
- * a client in the server's process, or in the simulator.
+ * Serves a call of Batch whose messages come as the frames of a `ClientStream`, without HTTP/2:
+ * from a client in the server's process, or in the simulator.
  */
 
 import { Queue } from '../../base/queue.js';

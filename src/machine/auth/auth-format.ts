@@ -6,14 +6,10 @@
 import {
   bytes,
   type Fields,
-  type Format,
-  flag,
-  list,
   maybe,
   optional,
   record,
   text,
-  u32,
   u64,
   union,
   type Variants,
@@ -23,7 +19,6 @@ import { type CommandFormats, place, type RowFormats, sessionTag } from '../comm
 import {
   type AuthChange,
   type AuthReply,
-  type AuthReport,
   authFaults,
   authNameBytesMax,
   type Caller,
@@ -50,26 +45,6 @@ const limits: Fields<Limits> = { requestsPerSecond: u64, storedBytes: u64, watch
 
 /** Who makes a request. */
 export const caller = record<Caller>({ name, passwordIndex: u64 });
-
-/** The size of a frame limits these lists. */
-function all<T>(of: Format<T>): Format<readonly T[]> {
-  return list(u32, of, 0xffff_ffff, 'entries');
-}
-
-/** Users and roles for an operator. */
-export const authReportFormat = record<AuthReport>({
-  isEnabled: flag,
-  users: all(
-    record({
-      name,
-      hasPassword: flag,
-      roles: all(name),
-      limits: maybe(record(limits)),
-      storedBytes: maybe(u64),
-    }),
-  ),
-  roles: all(record({ name, permissions: all(record(permission)) })),
-});
 
 const changes: Variants<AuthChange, 'kind'> = {
   enable: { code: 1, body: record({ tokenKey }) },

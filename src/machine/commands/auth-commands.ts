@@ -227,18 +227,6 @@ export interface AuthReply {
   readonly term: Term;
 }
 
-/** All that a user may do. Whoever has this need has lost nothing since that state. */
-export function grantedTo({ users, roles }: AuthState, name: string): Need {
-  const own = users.get(name)?.roles ?? [];
-  if (own.includes(root)) return 'root';
-  return own
-    .flatMap((role) => roles.get(role) ?? [])
-    .flatMap((range) => {
-      const { access } = range;
-      return access === 'readWrite' ? [toRead(range), toWrite(range)] : [{ access, range }];
-    });
-}
-
 /** The need to read a range. */
 export function toRead(range: NameRange): Access {
   return { access: 'read', range };

@@ -263,7 +263,7 @@ const writes: Variants<WriteOp, 'op'> = {
 export const writeOp: Format<WriteOp> = union<WriteOp, 'op'>('op', writes, 'a write');
 
 /** The format of an operation on keys. */
-export const keyOp: Format<KeyOp> = union<KeyOp, 'op'>(
+const keyOp: Format<KeyOp> = union<KeyOp, 'op'>(
   'op',
   {
     ...writes,
@@ -337,7 +337,7 @@ function writesNothing(whole: KeyOp): boolean {
 // ---- results ----
 
 /** The format of a key with its value. */
-export const keyValue: Format<KeyValue> = {
+const keyValue: Format<KeyValue> = {
   write: (writer, pair) => {
     writer.bytes(pair.key, keyBytesMax, 'key');
     writer.bytes(pair.value, commandBytesMax, 'value');
@@ -372,7 +372,7 @@ const deletedFields = { count: u64, prevKvs: pairs };
 const txnFields = { succeeded: flag, results };
 
 /** The format of an operation's result. */
-export const keyResult: Format<KeyResult> = union<KeyResult, 'kind'>(
+const keyResult: Format<KeyResult> = union<KeyResult, 'kind'>(
   'kind',
   {
     put: { code: 9, body: record(putFields) },

@@ -361,7 +361,7 @@ const retention = record<Retention>({
 const streamView = record<StreamView>({ view: u64, firstSeq: u64, endSeq: u64OrNull });
 
 /** The format of a stream's state. */
-export const streamState = record<StreamState>({
+const streamState = record<StreamState>({
   id: u64,
   firstSeq: u64,
   nextSeq: u64,

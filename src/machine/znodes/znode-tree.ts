@@ -67,7 +67,8 @@ interface Transaction {
   readonly longData: Map<ByteText, Uint8Array | null>;
   /** The nodes that it has used and that still exist, by path. So none is read twice. */
   readonly nodes: Map<string, Znode>;
-  /** The memory of all nodes that it has used, by `heapBytesOf`. It does not depend on the cache. */
+  /** The memory of all nodes that it has used, by `heapBytesOf`. It does not depend on the
+   * cache. */
   bytes: number;
 }
 
@@ -278,7 +279,8 @@ export class ZnodeTree {
     else if (before && before.length > inlineBytesMax) this.#rows.delete(table.znodeAcls + key);
   }
 
-  /** Updates the cached children of a node's parent. The recipe for locks lists after each change. */
+  /** Updates the cached children of a node's parent. The recipe for locks lists after each
+   * change. */
   #changeList(child: string, isAdded: boolean): void {
     const list = this.#lists.get(parentOf(child));
     if (list === undefined) return;

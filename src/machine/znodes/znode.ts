@@ -99,7 +99,8 @@ export function aclOf(entries: readonly AclEntry[]): Acl {
   return isOpen && entries.length === 1 ? openAcl : encoded(entries);
 }
 
-/** The changes of a node's children: each was created, and all but the present ones were deleted. */
+/** The changes of a node's children: each was created, and all but the present ones were
+ * deleted. */
 export function cversionOf({ creates, children }: Znode): number {
   return (2 * creates - children) | 0;
 }

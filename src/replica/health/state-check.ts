@@ -201,7 +201,8 @@ export class StateCheck {
 const workMillis = 2;
 const pauseMillis = 8;
 
-/** The most bytes without a pause, even if the clock does not advance, and between two looks at it. */
+/** The most bytes without a pause, even if the clock does not advance, and between two looks at
+ * it. */
 const workBytesMax = 512 * 1024;
 const lookBytes = 32 * 1024;
 

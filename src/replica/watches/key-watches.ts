@@ -90,7 +90,8 @@ export class KeyWatches {
     this.#wake();
   }
 
-  /** A watch waits for its client. Its revision may be so large that a compaction would remove it. */
+  /** A watch waits for its client. Its revision may be so large that a compaction would remove
+   * it. */
   paused({ next }: KeyWatch): void {
     if (this.#deps.book()?.isLarge(next) === true) this.#deps.renewHold(next);
   }

@@ -65,7 +65,8 @@ export function lockStopped(path: string): Promise<FolderLock> {
   return locked(path, {}, 'BAD_REQUEST', 'stop that server first');
 }
 
-/** Like `lockStopped`, if the folder has one of these files. @throws QuorateError if it has none. */
+/** Like `lockStopped`, if the folder has one of these files. @throws QuorateError if it has
+ * none. */
 export function lockDataFolder(path: string, names = ['identity.json']): Promise<FolderLock> {
   if (names.some((name) => fs.existsSync(`${path}/${name}`))) return lockStopped(path);
   const message = `${path} is not the data folder of a server (data/<SERVER_ID>)`;

@@ -70,7 +70,8 @@ export async function importZooKeeper(
   return { summary: { folder, zxid, ...counts }, machine };
 }
 
-/** A server that stops while it writes a snapshot leaves it incomplete. Then an older one counts. */
+/** A server that stops while it writes a snapshot leaves it incomplete. Then an older one
+ * counts. */
 async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows) {
   const errors: unknown[] = [];
   for (const { file, zxid } of snapshots.toReversed()) {

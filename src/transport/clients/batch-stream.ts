@@ -1,6 +1,6 @@
 /**
- * The client's end of a call of `quorate.v1.Quorate/Batch`, on an HTTP/2 connection of its own. Each
- * frame of the stream is one message of gRPC.
+ * The client's end of a call of `quorate.v1.Quorate/Batch`, on an HTTP/2 connection of its own.
+ * Each frame of the stream is one message of gRPC.
  */
 
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';

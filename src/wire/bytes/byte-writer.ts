@@ -107,7 +107,8 @@ export class ByteWriter {
     this.#at += 8;
   }
 
-  /** A whole number in 0 … 2⁵³−1, in one to eight bytes of seven bits, the lowest first (LEB128). */
+  /** A whole number in 0 … 2⁵³−1, in one to eight bytes of seven bits, the lowest first
+   * (LEB128). */
   varint(value: number): void {
     checkRange(value, Number.MAX_SAFE_INTEGER);
     this.ensure(8);

@@ -103,20 +103,20 @@ function readError(reader: ByteReader): ErrorInfo {
 }
 
 /** Reads a string that must be one line (one-line.ts). @throws WireError when it is not. */
-export function readLine(reader: ByteReader, bytesMax: number, name: string): string {
+function readLine(reader: ByteReader, bytesMax: number, name: string): string {
   const line = reader.utf8(bytesMax, name);
   if (!isOneLine(line)) throw new WireError(`${name} holds control characters`);
   return line;
 }
 
 /** Writes a u32 count and as many strings of at most `addressBytesMax` bytes. */
-export function writeLines(writer: ByteWriter, lines: readonly string[]): void {
+function writeLines(writer: ByteWriter, lines: readonly string[]): void {
   writer.u32(lines.length);
   for (const line of lines) writer.utf8(line, addressBytesMax, 'address');
 }
 
 /** Reads what `writeLines` wrote. */
-export function readLines(reader: ByteReader, countMax: number): readonly string[] {
+function readLines(reader: ByteReader, countMax: number): readonly string[] {
   const count = reader.u32();
   if (count > countMax) throw new WireError(`${count} addresses, more than ${countMax}`);
   const lines: string[] = [];

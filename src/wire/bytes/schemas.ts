@@ -40,7 +40,7 @@ export function withinSize(bytes: Uint8Array, bytesMax: number, name: string): U
 }
 
 /** A whole number from `min` to 2⁵³−1. */
-export function wholeFrom(min: number): Schema<number> {
+function wholeFrom(min: number): Schema<number> {
   const message = `is not a whole number from ${min} to 2^53 - 1`;
   return v.pipe(v.number(message), v.safeInteger(message), v.minValue(min, message));
 }

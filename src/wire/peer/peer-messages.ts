@@ -59,7 +59,8 @@ export type BootstrapMessage =
       readonly reason: string;
     };
 
-/** The answer of a member, or of a server without a cluster (membership/bootstrap/first-start.ts). */
+/** The answer of a member, or of a server without a cluster
+ * (membership/bootstrap/first-start.ts). */
 export interface DiscoveryReply {
   readonly type: 'discoveryReply';
   readonly ref: number;

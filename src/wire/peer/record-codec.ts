@@ -1,8 +1,8 @@
 /**
- * Encodes signed records. The signed payload is protobuf, so that older servers can read the records
- * of newer ones, and ignore what they do not know. Payloads are passed on unchanged: only the author
- * writes one. `decodeRecord` checks the limits of every field. The caller has to check the
- * signature.
+ * Encodes signed records. The signed payload is protobuf, so that older servers can read the
+ * records of newer ones, and ignore what they do not know. Payloads are passed on unchanged: only
+ * the author writes one. `decodeRecord` checks the limits of every field. The caller has to check
+ * the signature.
  */
 
 import * as v from 'valibot';
