@@ -197,6 +197,8 @@ class RunningServer implements ServerRun {
   readonly #replica: Replica;
   readonly #upkeep: EtcdUpkeep;
   readonly #fronts: RunSurroundings['fronts'];
+  /** Clients in this process. No front end counts them, because they have no connection. */
+  #localClients = 0;
   readonly #loopDelay = new LoopDelay();
   readonly #restored: RestoredDirectory | null;
   #end: (end: ServerRunEnd) => void = () => {};
@@ -240,7 +242,8 @@ class RunningServer implements ServerRun {
         folder,
         gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
         diskSpace: () => disk.space(),
-        clients: () => this.#fronts.all.reduce((sum, { clients }) => sum + clients, 0),
+        clients: () =>
+          this.#fronts.all.reduce((sum, { clients }) => sum + clients, this.#localClients),
         ...surroundings.reports,
         foundNone: () => this.#foundNone(),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
@@ -387,10 +390,10 @@ class RunningServer implements ServerRun {
 
   accept(stream: ClientStream): void {
     // A program that runs the server can read its data folder anyway.
-    serveStream(this.#fronts.grpc.apis, stream, {
-      isOnThisHost: true,
-      usesTls: false,
-      isRoot: true,
+    const client = { isOnThisHost: true, usesTls: false, isRoot: true };
+    this.#localClients += 1;
+    serveStream(this.#fronts.grpc.apis, stream, client, () => {
+      this.#localClients -= 1;
     });
   }
 

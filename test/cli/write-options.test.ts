@@ -57,7 +57,7 @@ test('add prints the sum, and txn the results of additions and appends', () =>
     ['add n 1.5', /Expected a whole number/],
     [
       `txn '{"do": [{"add": "n", "amount": 3}, {"append": "x", "key": "ann"}]}'`,
-      /"results":\[\{"value":1,"kind":"added"\},\{"firstSeq":1,"lastSeq":1,"kind":"appended"\}\]/,
+      /"results":\[\{"kind":"added","value":1\},\{"kind":"appended","firstSeq":1,"lastSeq":1\}\]/,
     ],
   ]));
 

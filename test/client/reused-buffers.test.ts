@@ -220,13 +220,16 @@ test('who writes to what a watch gave changes it for no other watch', async () =
   const { clock, cluster } = world();
   const client = cluster.client();
   const watches = Array.from({ length: 3 }, () => client.watch({ prefix: 'a' }));
-  await clock.until(client.put('a', 'secret'));
-  for (const watch of watches) {
-    const { value } = await clock.until(watch.next());
-    const [event] = value?.events ?? [];
-    assert.equal([text(event?.key), text(event?.value)], ['a', 'secret']);
-    event?.key.fill(0);
-    event?.value.fill(0);
+  // The decoder copies short values, and not long ones.
+  for (const secret of ['secret', 'secret'.repeat(1000)]) {
+    await clock.until(client.put('a', secret));
+    for (const watch of watches) {
+      const { value } = await clock.until(watch.next());
+      const [event] = value?.events ?? [];
+      assert.equal([text(event?.key), text(event?.value)], ['a', secret]);
+      event?.key.fill(0);
+      event?.value.fill(0);
+    }
   }
 });
 

@@ -69,7 +69,7 @@ export class Operations {
 
   put(request: Decoded<v1.PutRequest>): PutOp {
     const { key, ttlMillis, prevKv, sequential } = request;
-    const value = request.keepValue ? null : this.#limited(request.value);
+    const value = request.keepValue ? null : this.#limited('value', request.value);
     const lease = request.keepLease ? null : leaseIdOf64(request.lease);
     const op = { op: 'put', key, value, lease, prevKv } as const;
     if (ttlMillis === 0 && !sequential) return op;
@@ -89,7 +89,7 @@ export class Operations {
 
   append(request: Decoded<v1.AppendRequest>): AppendOp {
     const { records, key, delayMillis, expectLastOfKey, streamId } = request;
-    for (const record of records) this.#limited(record);
+    for (const record of records) this.#limited('record', record);
     const op: AppendOp = {
       op: 'append',
       stream: request.stream || defaultStream,
@@ -138,10 +138,10 @@ export class Operations {
     return { op: 'acknowledge', stream, group, lease: consumerOf(lease), seq: seqs[0] as number };
   }
 
-  #limited(bytes: Uint8Array): Uint8Array {
+  #limited(what: 'record' | 'value', bytes: Uint8Array): Uint8Array {
     const most = this.#recordBytesMax;
     if (bytes.length <= most) return bytes;
-    const message = `a record or value of ${bytes.length} bytes; this server takes at most ${most}`;
+    const message = `a ${what} of ${bytes.length} bytes; this server takes at most ${most}`;
     throw failure({ code: 'TOO_LARGE', message });
   }
 }

@@ -12,11 +12,19 @@ import type { ClientStream } from '../../transport/api/transport.js';
 import type { Api } from '../grpc/api.js';
 import { unused } from './batched-call.js';
 
-/** Serves a stream until it ends. Closes it at once if none of the APIs is Quorate's. */
-export function serveStream(apis: readonly Api[], stream: ClientStream, client: ClientPath): void {
+/** Serves a stream until it ends. Closes it at once if none of the APIs is Quorate's.
+ * @param closed called once, when the stream has ended */
+export function serveStream(
+  apis: readonly Api[],
+  stream: ClientStream,
+  client: ClientPath,
+  closed = (): void => undefined,
+): void {
   const service = apis.map(({ services }) => services[QuorateDefinition.fullName]).find(Boolean);
-  if (service === undefined) stream.close();
-  else new StreamCall(service['Batch'] as StreamMethod, stream, client).begin();
+  if (service === undefined) {
+    stream.close();
+    closed();
+  } else new StreamCall(service['Batch'] as StreamMethod, stream, client).begin(closed);
 }
 
 class StreamCall implements Call<never> {
@@ -39,9 +47,12 @@ class StreamCall implements Call<never> {
     this.client = client;
   }
 
-  begin(): void {
+  begin(closed: () => void): void {
     this.#receiver = this.#method.open(this);
-    this.#stream.onClose(() => this.#cancel());
+    this.#stream.onClose(() => {
+      this.#cancel();
+      closed();
+    });
     this.#stream.onDrain(() => {
       if (this.#flush()) this.#drained();
     });
