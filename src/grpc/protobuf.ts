@@ -125,6 +125,11 @@ const pieceBytes = 4096;
 /** The first so many small fields of a message get a copy of their own. */
 const ownCopiesMax = 16;
 
+/** A copy of the same class. Not `slice`, which does not copy a Buffer. */
+export function copyOf(bytes: Uint8Array): Uint8Array {
+  return Uint8Array.prototype.slice.call(bytes);
+}
+
 class CopyingReader extends BinaryReader {
   readonly #message: Uint8Array;
   /** The last shared copy, and where in the message it begins. */
@@ -141,10 +146,10 @@ class CopyingReader extends BinaryReader {
     const view = super.bytes();
     if (view.length * 2 >= view.buffer.byteLength) return view;
     const isSmall = view.length > 0 && view.length * 4 <= pieceBytes;
-    if (!isSmall || ++this.#smallFields <= ownCopiesMax) return new Uint8Array(view);
+    if (!isSmall || ++this.#smallFields <= ownCopiesMax) return copyOf(view);
     const [start, end] = [this.pos - view.length, this.pos];
     if (this.#piece === null || end > this.#pieceAt + pieceBytes) {
-      this.#piece = new Uint8Array(this.#message.subarray(start, start + pieceBytes));
+      this.#piece = copyOf(this.#message.subarray(start, start + pieceBytes));
       this.#pieceAt = start;
     }
     return this.#piece.subarray(start - this.#pieceAt, end - this.#pieceAt);

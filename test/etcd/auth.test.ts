@@ -77,7 +77,6 @@ test("Quorate's own service has the same users, and its long calls end too", () 
       const key = Buffer.from('ann/a');
       await client.call('Put', { key, value: key });
       assert.is((await client.call('Get', { key })).keys.length, 1);
-      // Only the machine checks a fence.
       const fence = { key: Buffer.from('root/a'), token: 1 };
       assert.match(await client.failure('Put', { key, fence }), /^PERMISSION_DENIED/);
       const watch = client.listen('Watch', { key });

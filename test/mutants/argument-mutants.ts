@@ -59,7 +59,7 @@ export const argumentMutants: readonly Mutant[] = [
     name: 'event-shared-by-watches',
     traps: [],
     file: 'src/client/link/link.ts',
-    from: '{ ...reply, response: new Uint8Array(response) }',
+    from: '{ ...reply, response: copyOf(response) }',
     to: 'reply',
     killer: { file: buffersTest, test: 'who writes to what a watch gave' },
     why: 'a watch that wipes a password wipes it for all others',

@@ -170,7 +170,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: gate,
     from: 'session = this.#session.forCaller(caller);',
     to: 'session = this.#session;',
-    killer: atServer('own service has the same users'),
+    killer: atGate('is cut off while'),
     why: 'the machine checks no write',
   },
   {

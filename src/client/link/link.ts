@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import * as v1 from '../../generated/quorate/v1/quorate.js';
-import { type Decoded, encode, ProtobufError, type Writable } from '../../grpc/protobuf.js';
+import { copyOf, type Decoded, encode, ProtobufError, type Writable } from '../../grpc/protobuf.js';
 import type { ClientDialer, ClientStream } from '../../transport/api/transport.js';
 import { batchResponseOf, errorOf } from '../../wire/client/api.js';
 import type { Login, Welcome } from '../../wire/client/client-messages.js';
@@ -411,7 +411,7 @@ export class Link {
       const reply = { response, error: error && errorOf(error), isApplied, isSkipped };
       for (const other of otherIds) {
         // Each gets its own copy of the data, which its program may change.
-        const copy = { ...reply, response: new Uint8Array(response) };
+        const copy = { ...reply, response: copyOf(response) };
         if (this.#stream === stream) this.#deliver(other, copy, nowMillis);
       }
       if (this.#stream === stream) this.#deliver(id, reply, nowMillis);

@@ -85,8 +85,8 @@ function standardText({ name, scalar }: DescField, text: string, style: JsonStyl
   // As in etcd, no leading zero: it may be an id that was copied from a command, in hexadecimal.
   if (!is64Bits) return text;
   const number = /^-?(?:0|[1-9]\d{0,19})$/.test(text) ? BigInt(text) : null;
-  const fit = scalar === ScalarType.INT64 ? BigInt.asIntN : BigInt.asUintN;
-  if (number !== null && fit(64, number) === number) return text;
+  const wrap = scalar === ScalarType.INT64 ? BigInt.asIntN : BigInt.asUintN;
+  if (number !== null && wrap(64, number) === number) return text;
   throw new Error(`invalid value for ${name}: write a decimal number of 64 bits`);
 }
 

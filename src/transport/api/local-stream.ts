@@ -6,6 +6,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { asBuffer } from './as-buffer.js';
 import type { ClientStream } from './transport.js';
 
 /** Makes both ends of a stream, the client's first. */
@@ -17,6 +18,7 @@ export function localStreams(
   const server = new LocalStream(clock, clientId);
   client.other = server;
   server.other = client;
+  client.isClient = true;
   return [client, server];
 }
 
@@ -24,6 +26,7 @@ class LocalStream implements ClientStream {
   readonly clientId: string;
   readonly silentMillis = 0;
   other: LocalStream | null = null;
+  isClient = false;
   readonly #clock: Clock;
   #onFrames: ((frames: readonly Uint8Array[]) => void) | null = null;
   #onClose: (reason: string) => void = () => {};
@@ -68,8 +71,9 @@ class LocalStream implements ClientStream {
     });
   }
 
-  take(frames: readonly Uint8Array[]): void {
+  take(sent: readonly Uint8Array[]): void {
     if (this.#isOver) return;
+    const frames = this.isClient ? sent.map(asBuffer) : sent;
     // After the early frames, if they still wait.
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
     else this.#onFrames(frames);

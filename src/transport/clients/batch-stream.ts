@@ -10,6 +10,7 @@ import { QuorateError } from '../../base/errors.js';
 import { frameBytesMax } from '../../base/limits.js';
 import { statusCode } from '../../grpc/grpc-status.js';
 import { MessageSplitter, prefixOf } from '../../grpc/message-splitter.js';
+import { asBuffer } from '../api/as-buffer.js';
 import { dialFault } from '../api/dial-fault.js';
 import type { ClientStream } from '../api/transport.js';
 
@@ -112,7 +113,7 @@ export class BatchStream implements ClientStream {
     this.#stream.on('data', (chunk: Uint8Array) => {
       this.#heardAtMillis = this.#clock.monotonicMillis();
       const frames = splitter.add(chunk);
-      if (frames.length > 0) handler(frames);
+      if (frames.length > 0) handler(frames.map(asBuffer));
       if (splitter.wanted > 2 * frameBytesMax) this.cut('it has sent a message that is too large');
     });
   }
