@@ -170,7 +170,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: gate,
     from: 'session = this.#session.forCaller(caller);',
     to: 'session = this.#session;',
-    killer: atGate('is cut off while'),
+    killer: atGate('no change of a batch unchecked'),
     why: 'the machine checks no write',
   },
   {
