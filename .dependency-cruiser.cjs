@@ -108,9 +108,8 @@ const table = [
     // noble: the cipher of private networks (docs/operating.md).
     packages: [...libp2pFamily, '@noble/ciphers'],
   },
-  { name: 'http2', from: 'http2/', files: ['base/'] },
   { name: 'generated', from: 'generated/', files: [], packages: [protobuf] },
-  { name: 'grpc', from: 'grpc/', files: ['base/', 'http2/', 'generated/'], packages: [protobuf] },
+  { name: 'grpc', from: 'grpc/', files: ['base/', 'generated/'], packages: [protobuf] },
   // wire: docs/adr/0007. Of storage and transport the ports alone.
   {
     name: 'replica',
@@ -162,8 +161,8 @@ const table = [
   {
     name: 'front-grpc',
     from: 'front/grpc/',
-    files: [...front, 'grpc/', 'http2/'],
-    node: ['http', 'net', 'stream', 'zlib'],
+    files: [...front, 'grpc/'],
+    node: ['http', 'http2', 'net', 'stream', 'zlib'],
     packages: [protobuf],
   },
   // The APIs know neither sockets nor Node: docs/adr/0070.

@@ -6,11 +6,8 @@
  * message is sent as headers only, because Go's client otherwise loses the status.
  */
 
-import { joinBytes, lengthOf } from '../base/join-bytes.js';
+import type { Account } from '../base/client-memory.js';
 import type { Begun, RequestMeter } from '../base/meters.js';
-import { type HeaderList, headerOf } from '../http2/hpack.js';
-import type { RequestReceiver } from '../http2/http2-connection.js';
-import type { Http2Stream } from '../http2/http2-stream.js';
 import {
   errorName,
   type GrpcError,
@@ -18,21 +15,19 @@ import {
   percentEncoded,
   statusCode,
 } from './grpc-status.js';
-import type {
-  Call,
-  ClientPath,
-  MessageReceiver,
-  Method,
-  ReplyPart,
-  UnaryMethod,
-} from './methods.js';
+import type { Headers, Http2Stream, StreamListener } from './http2-stream.js';
+import { MessageReader, type MessageReaderDeps, prefixBytes } from './message-reader.js';
 import {
-  decodeRequest,
-  encode,
-  type MessageType,
-  ProtobufError,
-  type Writable,
-} from './protobuf.js';
+  type Call,
+  type ClientPath,
+  type MessageReceiver,
+  type Method,
+  noMemory,
+  type ReplyPart,
+  type UnaryMethod,
+} from './methods.js';
+import { encode, type MessageType, type Writable } from './protobuf.js';
+import { ReplyRoom } from './reply-room.js';
 
 /** Options that all calls of a connection share. */
 export interface GrpcOptions {
@@ -42,14 +37,11 @@ export interface GrpcOptions {
   readonly messageBytesMax: number;
   /** For how long this server has had no leader, milliseconds; null: it has one. */
   readonly leaderlessMillis: () => number | null;
-  /** Decompresses gzip; null when the result is larger than allowed or the input is malformed. */
-  readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
+  readonly gunzip: MessageReaderDeps['gunzip'];
 }
 
-/** Large replies fail while more bytes than this wait for the client (CVE-2019-9517). Small ones,
- * such as those of writes, are limited by the number of streams. */
-const queuedBytesMax = 64 * 1024 * 1024;
-const smallReplyBytesMax = 1024;
+/** Estimated memory of a stream and its call, bytes. */
+const callCost = 4096;
 
 /** While more bytes of a call wait for its client, the call receives no more messages. */
 const unreadBytesMax = 1024 * 1024;
@@ -62,11 +54,12 @@ const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
 /** Only etcd's clients send that header. They compare the text. */
 const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
 
-/** Size of the compression flag and the length before each message, bytes. */
-const prefixBytes = 5;
+const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
+
 const emptyPrefix = new Uint8Array(prefixBytes);
 
-const responseHeaders: HeaderList = [':status', '200', 'content-type', 'application/grpc'];
+const responseHeaders: Headers = { ':status': '200', 'content-type': 'application/grpc' };
+const succeeded: Headers = { 'grpc-status': '0' };
 
 /** The units of `grpc-timeout`, milliseconds. */
 const timeoutUnits: Readonly<Record<string, number>> = {
@@ -79,39 +72,79 @@ const timeoutUnits: Readonly<Record<string, number>> = {
 };
 
 /** A call over an HTTP/2 stream. */
-class GrpcCall<R> implements Call<R> {
+class GrpcCall<R> implements Call<R>, StreamListener {
   readonly client: ClientPath;
-  token: string | undefined;
+  readonly account: Account;
+  readonly token: string | undefined;
+  readonly room: ReplyRoom;
+  queuedBytes = 0;
   /** Null until the call has started. */
   reader: MessageReader | null = null;
+  receiver: MessageReceiver<never> | null = null;
   readonly #stream: Http2Stream;
+  readonly #calls: GrpcCalls;
   readonly #response: MessageType;
-  /** Null: the call is not counted, or not any more. */
+  /** Null: the call is not counted. */
   #meter: RequestMeter | null = null;
   #begun: Begun = 0;
   #hasHeaders = false;
-  #hasStatus = false;
+  #isOver = false;
   #isPaused = false;
   #drained: () => void = () => undefined;
   /** Called when the client cancels the call before it is answered. */
   #left: () => void = () => undefined;
 
-  constructor(stream: Http2Stream, client: ClientPath, response: MessageType) {
+  constructor(stream: Http2Stream, calls: GrpcCalls, response: MessageType) {
+    const { token, authorization } = stream.headers;
+    this.client = calls.client;
+    this.account = calls.account;
+    this.token = token ?? authorization;
+    this.room = new ReplyRoom(calls.account, (error) => this.fail(error));
     this.#stream = stream;
-    this.client = client;
+    this.#calls = calls;
     this.#response = response;
   }
 
   get isOver(): boolean {
-    return this.#hasStatus || this.#stream.isEnded;
-  }
-
-  get queuedBytes(): number {
-    return this.#stream.queuedBytes;
+    return this.#isOver;
   }
 
   get isReceiving(): boolean {
-    return (this.reader?.heldBytes ?? 0) > 0;
+    return this.reader?.isReceiving ?? false;
+  }
+
+  data(bytes: Uint8Array): void {
+    this.reader?.data(bytes);
+  }
+
+  ended(): void {
+    this.reader?.ended();
+  }
+
+  sent(bytes: number): void {
+    const wasFull = this.queuedBytes > unreadBytesMax;
+    this.queuedBytes -= bytes;
+    this.account.hold(-bytes);
+    if (this.isOver) return;
+    if (wasFull) this.#regulate();
+    this.#drained();
+  }
+
+  closed(): void {
+    this.account.hold(-this.queuedBytes);
+    this.queuedBytes = 0;
+    this.#calls.closed(this as GrpcCall<never>);
+    if (this.isOver) return;
+    this.#finish(statusCode.cancelled);
+    this.receiver?.cancelled();
+  }
+
+  mustWait(): boolean {
+    return this.room.mustWait(this.#drained);
+  }
+
+  wrote(): void {
+    this.room.repeat = null;
   }
 
   onDrained(then: () => void): void {
@@ -123,15 +156,24 @@ class GrpcCall<R> implements Call<R> {
   }
 
   /** Counts the start of the call. */
-  countIn(meter: RequestMeter, headers: HeaderList): void {
+  countIn(meter: RequestMeter): void {
     this.#meter = meter;
-    this.#begun = meter.begin(headers);
+    this.#begun = meter.begin(this.#stream.rawHeaders);
   }
 
-  /** Counts the end of the call, once. */
-  count(code: number): void {
+  /** Ends it with an error that its method has not chosen, and tells the method. Otherwise its
+   * watches, or its place in a queue, would remain. */
+  abort(error: GrpcError): void {
+    if (this.isOver) return;
+    this.fail(error);
+    this.receiver?.cancelled();
+  }
+
+  #finish(code: number): void {
+    this.#isOver = true;
     this.#meter?.end(this.#begun, errorName(code));
-    this.#meter = null;
+    this.reader?.close();
+    this.room.close();
   }
 
   /** The client has cancelled the call. */
@@ -145,33 +187,31 @@ class GrpcCall<R> implements Call<R> {
   }
 
   #regulate(): void {
-    const isPaused = this.#isPaused || this.queuedBytes > unreadBytesMax;
-    this.#stream.setPaused(isPaused);
-    this.reader?.setPaused(isPaused);
+    this.reader?.setPaused(this.#isPaused || this.queuedBytes > unreadBytesMax);
   }
 
   send(message: Writable<R>): void {
-    if (!this.isOver) this.#sendBytes(this.#framed(message));
+    if (this.isOver) return;
+    const framed = this.#framed(message);
+    // Only the replies of writes that were under way cannot wait for `onDrained`.
+    const isUnread = this.queuedBytes > unreadBytesMax;
+    if (isUnread && !this.account.mayExceed(framed.length)) this.abort(noMemory);
+    else this.#sendBytes(framed);
   }
 
-  #sendBytes(parts: readonly Uint8Array[]): void {
-    if (!this.#hasHeaders) {
-      this.#stream.onDrained(() => {
-        this.#regulate();
-        this.#drained();
-      });
-    }
+  #sendBytes(bytes: Uint8Array): void {
     this.#respond();
-    for (const bytes of parts) this.#stream.send(bytes);
+    this.queuedBytes += bytes.length;
+    this.account.hold(bytes.length);
+    this.#stream.send(bytes);
     if (this.queuedBytes > unreadBytesMax) this.#regulate();
   }
 
   end(): void {
     if (this.isOver) return;
-    this.#hasStatus = true;
-    this.count(statusCode.ok);
+    this.#finish(statusCode.ok);
     this.#respond();
-    this.#stream.end(['grpc-status', '0']);
+    this.#stream.end(succeeded);
   }
 
   /** Protocol Buffers join the lists of such parts. */
@@ -180,89 +220,87 @@ class GrpcCall<R> implements Call<R> {
   }
 
   beginReply(message: Writable<R>, partsBytes: number): void {
-    if (this.#maySend(partsBytes)) this.#sendBytes(this.#framed(message, partsBytes));
+    this.reader?.close();
+    this.room.close();
+    if (!this.isOver) this.#sendBytes(this.#framed(message, partsBytes));
   }
 
   sendPart(part: ReplyPart): void {
-    if (this.#maySend(lengthOf(part))) this.#sendBytes(part);
+    for (const bytes of part) if (!this.isOver) this.#sendBytes(bytes);
   }
 
   reply(message: Writable<R>): void {
     if (this.isOver) return;
     const framed = this.#framed(message);
-    if (!this.#maySend(lengthOf(framed))) return;
-    this.#respond();
-    for (const bytes of framed) this.#stream.send(bytes);
+    this.reader?.close();
+    if (!this.room.admits(framed.length)) return;
+    this.#sendBytes(framed);
     this.end();
   }
 
-  /** Fails the call if it is large, and its client does not read. */
-  #maySend(bytes: number): boolean {
-    if (bytes > smallReplyBytesMax && this.#stream.connectionQueuedBytes > queuedBytesMax) {
-      this.fail({ code: statusCode.resourceExhausted, message: 'too many responses are waiting' });
-    }
-    return !this.isOver;
-  }
-
-  fail({ code, message, details = {} }: GrpcError): void {
+  fail({ code, message, details }: GrpcError): void {
     if (this.isOver) return;
-    this.#hasStatus = true;
-    this.count(code);
-    const status = ['grpc-status', String(code), 'grpc-message', percentEncoded(message)];
-    status.push(...Object.entries(details).flat());
+    this.#finish(code);
+    const text = percentEncoded(message);
+    const status = { 'grpc-status': String(code), 'grpc-message': text, ...details };
     if (this.#hasHeaders) this.#stream.end(status);
-    else this.#stream.respond([...responseHeaders, ...status], true);
+    else this.#stream.respond({ ...responseHeaders, ...status }, true);
   }
 
   #respond(): void {
-    if (!this.#hasHeaders) this.#stream.respond(responseHeaders);
+    if (!this.#hasHeaders) this.#stream.respond(responseHeaders, false);
     this.#hasHeaders = true;
   }
 
   /** The prefix and the message. @param laterBytes the length of parts that follow */
-  #framed(message: Writable<R>, laterBytes = 0): readonly Uint8Array[] {
+  #framed(message: Writable<R>, laterBytes = 0): Uint8Array {
     const bytes = encode(this.#response, message as never, emptyPrefix);
     const length = bytes.length - prefixBytes + laterBytes;
     for (let i = 1; i < prefixBytes; i++) bytes[i] = (length >>> (8 * (4 - i))) & 0xff;
-    return [bytes];
+    return bytes;
   }
 }
 
 /** The calls of one connection. */
 export class GrpcCalls {
+  readonly client: ClientPath;
+  readonly account: Account;
   readonly #options: GrpcOptions;
-  readonly #client: ClientPath;
-  /** Open calls with a time limit: when each expires, by the time of `tick`, and its receiver. */
-  readonly #deadlines = new Map<
-    GrpcCall<never>,
-    { readonly atMillis: number; readonly receiver: MessageReceiver<never> }
-  >();
+  readonly #open = new Set<GrpcCall<never>>();
+  /** Open calls with a time limit, and when each expires, by the time of `tick`. */
+  readonly #deadlines = new Map<GrpcCall<never>, number>();
   #nowMillis = 0;
-  /** Calls that need a leader, and their receivers: those that wait for one, and open streams. */
-  readonly #needLeader = {
-    waiting: new Map<GrpcCall<never>, MessageReceiver<never>>(),
-    open: new Map<GrpcCall<never>, MessageReceiver<never>>(),
-  };
+  /** Calls that need a leader: those that wait for one, and open streams. */
+  readonly #needLeader = { waiting: new Set<GrpcCall<never>>(), open: new Set<GrpcCall<never>>() };
+  #hasLeft = false;
 
-  constructor(options: GrpcOptions, client: ClientPath) {
+  constructor(options: GrpcOptions, client: ClientPath, account: Account) {
     this.#options = options;
-    this.#client = client;
+    this.client = client;
+    this.account = account;
+  }
+
+  /** Whether it has a call for which `tick` matters. */
+  get needsTicks(): boolean {
+    return this.#deadlines.size + this.#needLeader.waiting.size + this.#needLeader.open.size > 0;
   }
 
   /** Serves a request with the content type of gRPC. */
-  open(stream: Http2Stream, headers: HeaderList, isLast: boolean): RequestReceiver {
-    const path = headerOf(headers, ':path') ?? '';
+  open(stream: Http2Stream): StreamListener {
+    const { ':path': path = '', 'grpc-encoding': encoding = 'identity' } = stream.headers;
+    const { rejection } = this.client;
     const method = this.#options.methodAt(path);
-    const type = method?.response as MessageType;
-    const call = new GrpcCall<never>(stream, this.#client, type);
-    const encoding = headerOf(headers, 'grpc-encoding') ?? 'identity';
-    if (method === undefined) call.fail(unknownMethod(path));
+    const call = new GrpcCall<never>(stream, this, method?.response as MessageType);
+    if (rejection !== undefined) {
+      call.fail({ code: statusCode.permissionDenied, message: rejection });
+    } else if (this.#hasLeft) call.fail(stopping);
+    else if (method === undefined) call.fail(unknownMethod(path));
     else if (encoding !== 'identity' && encoding !== 'gzip') {
       const name = encoding.slice(0, textCharsMax);
       const message = `Decompressor is not installed for grpc-encoding "${name}"`;
       call.fail({ code: statusCode.unimplemented, message });
-    } else return this.#start(call, method, headers, isLast);
-    return ignored;
+    } else this.#start(call, method, stream);
+    return call;
   }
 
   /** Advances the time, and ends calls whose time limit has expired. */
@@ -270,64 +308,63 @@ export class GrpcCalls {
     this.#nowMillis += elapsedMillis;
     this.#checkLeader('waiting');
     this.#checkLeader('open');
-    for (const [call, { atMillis, receiver }] of this.#deadlines) {
-      if (!call.isOver && atMillis > this.#nowMillis) continue;
+    for (const [call, atMillis] of this.#deadlines) {
+      if (atMillis > this.#nowMillis) continue;
       this.#deadlines.delete(call);
-      if (call.isOver) continue;
-      call.fail({ code: statusCode.deadlineExceeded, message: 'context deadline exceeded' });
-      // Otherwise its watches, or its place in a queue, would remain.
-      receiver.cancelled();
+      call.abort({ code: statusCode.deadlineExceeded, message: 'context deadline exceeded' });
     }
+  }
+
+  /** Ends all calls after their queued messages, and begins no more. */
+  leave(): void {
+    this.#hasLeft = true;
+    for (const call of this.#open) call.abort(stopping);
+  }
+
+  /** For calls: the stream of one has closed. */
+  closed(call: GrpcCall<never>): void {
+    if (!this.#open.delete(call)) return;
+    this.account.keep(-callCost);
+    this.#deadlines.delete(call);
+    this.#needLeader.waiting.delete(call);
+    this.#needLeader.open.delete(call);
   }
 
   #checkLeader(kind: keyof typeof leaderlessMillisMax): void {
     const calls = this.#needLeader[kind];
     if (calls.size === 0) return;
     const millis = this.#options.leaderlessMillis();
-    for (const [call, receiver] of calls) {
-      if (call.isOver) calls.delete(call);
-      else if (millis === null && kind === 'waiting') {
+    for (const call of calls) {
+      if (millis === null && kind === 'waiting') {
         calls.delete(call);
         call.setPaused(false);
-      } else if (millis !== null && millis > leaderlessMillisMax[kind]) {
-        call.fail(noLeader);
-        receiver.cancelled();
-      }
+      } else if (millis !== null && millis > leaderlessMillisMax[kind]) call.abort(noLeader);
     }
   }
 
-  #start(
-    call: GrpcCall<never>,
-    method: Method,
-    headers: HeaderList,
-    isLast: boolean,
-  ): RequestReceiver {
-    if (method.meter !== undefined) call.countIn(method.meter, headers);
-    const timeout = timeoutOf(headers);
-    call.token = headerOf(headers, 'token') ?? headerOf(headers, 'authorization');
+  #start(call: GrpcCall<never>, method: Method, stream: Http2Stream): void {
+    const { account } = this;
+    const { gunzip, messageBytesMax } = this.#options;
+    if (method.meter !== undefined) call.countIn(method.meter);
+    if (!account.isAuthenticated && method.login?.isValid(call)) account.authenticate();
+    if (!account.keep(callCost)) return call.fail(noMemory);
+    this.#open.add(call);
+    const timeout = timeoutOf(stream.headers);
+    if (timeout !== null) this.#deadlines.set(call, this.#nowMillis + timeout);
     const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);
-    const atMillis = this.#nowMillis + (timeout ?? 0);
-    if (timeout !== null) this.#deadlines.set(call, { atMillis, receiver });
-    const { requestBytesMax: messageBytesMax } = method;
-    const options = messageBytesMax ? { ...this.#options, messageBytesMax } : this.#options;
-    const messages = new MessageReader(options, method, call, receiver);
-    call.reader = messages;
-    if (headerOf(headers, 'hasleader') === 'true') {
-      if ('open' in method || method.sendsMany) this.#needLeader.open.set(call, receiver);
-      if (this.#options.leaderlessMillis() !== null) {
-        this.#needLeader.waiting.set(call, receiver);
-        call.setPaused(true);
-      }
-    }
-    if (isLast) messages.data(new Uint8Array(0), true);
-    return messages;
+    const bytesMax = method.requestBytesMax ?? messageBytesMax;
+    call.receiver = receiver;
+    call.reader = new MessageReader({ stream, account, method, call, receiver, bytesMax, gunzip });
+    if (stream.headers['hasleader'] !== 'true') return;
+    if ('open' in method || method.sendsMany) this.#needLeader.open.add(call);
+    if (this.#options.leaderlessMillis() === null) return;
+    this.#needLeader.waiting.add(call);
+    call.setPaused(true);
   }
 }
 
 /** Most characters of a client's text in an error: a client can repeat a long one for few bytes. */
 const textCharsMax = 200;
-
-const ignored: RequestReceiver = { data: () => undefined, cancelled: () => undefined };
 
 function unknownMethod(path: string): GrpcError {
   const [, service = '', name = ''] = path.slice(0, textCharsMax).split('/');
@@ -336,8 +373,8 @@ function unknownMethod(path: string): GrpcError {
 }
 
 /** The time limit of a call, milliseconds; null: none. */
-function timeoutOf(headers: HeaderList): number | null {
-  const text = headerOf(headers, 'grpc-timeout');
+function timeoutOf(headers: Headers): number | null {
+  const text = headers['grpc-timeout'];
   const unit = timeoutUnits[text?.slice(-1) ?? ''];
   const count = Number(text?.slice(0, -1));
   return unit === undefined || !Number.isFinite(count) ? null : count * unit;
@@ -345,174 +382,23 @@ function timeoutOf(headers: HeaderList): number | null {
 
 function unaryReceiver(method: UnaryMethod, call: GrpcCall<never>): MessageReceiver<never> {
   let request: never | undefined;
-  let count = 0;
   return {
     message: (value) => {
       request = value;
-      count += 1;
     },
     ended: () => {
-      if (count !== 1) {
-        const message = `a call with ${count} requests, not one`;
-        call.fail({ code: statusCode.internal, message });
-        return;
+      if (request === undefined) {
+        throw new GrpcFailure({ code: statusCode.internal, message: 'a call without a request' });
       }
-      method.handle(request as never, call);
+      call.room.repeat = () => method.handle(request as never, call);
+      call.room.repeat();
     },
     cancelled: () => call.cancelled(),
   };
 }
 
-/** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
-const partCost = 200;
-const copiedBytesMax = 8192;
-
-/** Splits the body of a request into messages. */
-class MessageReader implements RequestReceiver {
-  readonly #options: GrpcOptions;
-  readonly #method: Method;
-  readonly #call: GrpcCall<never>;
-  readonly #receiver: MessageReceiver<never>;
-  /** The received bytes that are not processed yet. */
-  #parts: Uint8Array[] = [];
-  #length = 0;
-  /** The last bytes have arrived, and the receiver does not know it yet. */
-  #isComplete = false;
-  #isPaused = false;
-  #isReading = false;
-
-  constructor(
-    options: GrpcOptions,
-    method: Method,
-    call: GrpcCall<never>,
-    receiver: MessageReceiver<never>,
-  ) {
-    this.#options = options;
-    this.#method = method;
-    this.#call = call;
-    this.#receiver = receiver;
-  }
-
-  data(bytes: Uint8Array, isLast: boolean): void {
-    if (this.#call.isOver) return;
-    if (bytes.length > 0) {
-      this.#parts.push(bytes);
-      this.#length += bytes.length;
-    }
-    this.#isComplete = isLast;
-    this.#deliver();
-    // A small part that stays must not keep all that the socket has read with it.
-    const last = this.#parts.at(-1);
-    if (last === undefined || bytes.length === 0 || last.length >= copiedBytesMax) return;
-    this.#parts[this.#parts.length - 1] = new Uint8Array(last);
-  }
-
-  get heldBytes(): number {
-    return this.#length + this.#parts.length * partCost;
-  }
-
-  setPaused(isPaused: boolean): void {
-    this.#isPaused = isPaused;
-    this.#deliver();
-  }
-
-  #deliver(): void {
-    // A receiver may pause and resume while it handles a message.
-    if (this.#isReading) return;
-    this.#isReading = true;
-    try {
-      this.#read();
-      if (!this.#isComplete || this.#isPaused || this.#call.isOver) return;
-      this.#isComplete = false;
-      if (this.#length === 0) this.#receiver.ended();
-      else this.#fail(statusCode.internal, 'the last message is cut off');
-    } catch (error) {
-      if (!(error instanceof GrpcFailure)) throw error;
-      this.#call.fail(error.error);
-      this.#receiver.cancelled();
-    } finally {
-      this.#isReading = false;
-    }
-  }
-
-  cancelled(): void {
-    this.#parts = [];
-    this.#call.count(statusCode.cancelled);
-    this.#receiver.cancelled();
-  }
-
-  #read(): void {
-    while (this.#length >= prefixBytes && !this.#isPaused && !this.#call.isOver) {
-      const first = this.#parts[0] as Uint8Array;
-      const start = first.length >= prefixBytes ? first : this.#joined();
-      const length = messageLength(start);
-      const { messageBytesMax } = this.#options;
-      if (length > messageBytesMax) {
-        const sizes = `(${length} vs. ${messageBytesMax})`;
-        const message = `grpc: received message larger than max ${sizes}`;
-        this.#fail(statusCode.resourceExhausted, message);
-        return;
-      }
-      const end = prefixBytes + length;
-      if (this.#length < end) return;
-      const all = this.#joined();
-      this.#length -= end;
-      this.#parts = this.#length === 0 ? [] : [all.subarray(end)];
-      this.#message(all.subarray(prefixBytes, end), all[0] === 1);
-    }
-  }
-
-  /** All received bytes that are not processed yet, in one piece. */
-  #joined(): Uint8Array {
-    const all = joinBytes(this.#parts);
-    this.#parts = [all];
-    return all;
-  }
-
-  #message(bytes: Uint8Array, isCompressed: boolean): void {
-    const { gunzip, messageBytesMax } = this.#options;
-    const plain = isCompressed ? gunzip(bytes, messageBytesMax) : bytes;
-    if (plain === null) {
-      const message = 'grpc: a compressed message is malformed or too large';
-      this.#fail(statusCode.resourceExhausted, message);
-      return;
-    }
-    let value: never;
-    try {
-      value = decodeRequest(this.#method.request, plain) as never;
-    } catch (error) {
-      if (!(error instanceof ProtobufError)) throw error;
-      const message = `grpc: error unmarshalling request: ${error.message}`;
-      throw new GrpcFailure(
-        this.#method.malformed?.(error.message) ?? { code: statusCode.internal, message },
-      );
-    }
-    this.#receiver.message(value);
-  }
-
-  #fail(code: number, message: string): void {
-    this.#call.fail({ code, message });
-    this.#receiver.cancelled();
-  }
-}
-
-function messageLength(bytes: Uint8Array): number {
-  let length = 0;
-  for (let i = 1; i < prefixBytes; i++) length = length * 256 + (bytes[i] as number);
-  return length;
-}
-
 /** Whether a request is a gRPC call. */
-export function isGrpc(headers: HeaderList): boolean {
-  const type = headerOf(headers, 'content-type') ?? '';
+export function isGrpc({ ':method': method, 'content-type': type = '' }: Headers): boolean {
   const isKnown = type === 'application/grpc' || type.startsWith('application/grpc+proto');
-  return headerOf(headers, ':method') === 'POST' && isKnown;
-}
-
-/** Ends a call at once with PERMISSION_DENIED, whatever its method. */
-export function rejectCall(stream: Http2Stream, message: string): RequestReceiver {
-  const code = String(statusCode.permissionDenied);
-  const status = ['grpc-status', code, 'grpc-message', percentEncoded(message)];
-  stream.respond([...responseHeaders, ...status], true);
-  return { data: () => undefined, cancelled: () => undefined };
+  return method === 'POST' && isKnown;
 }

@@ -3,8 +3,9 @@
  * as JSON.
  */
 
+import type { Account } from '../base/client-memory.js';
 import type { RequestMeter } from '../base/meters.js';
-import type { GrpcError } from './grpc-status.js';
+import { type GrpcError, statusCode } from './grpc-status.js';
 import type { MessageType, Writable } from './protobuf.js';
 
 /** How a client is connected. */
@@ -40,6 +41,12 @@ export interface Call<R> {
   readonly isOver: boolean;
   /** Bytes of messages that wait for the client. */
   readonly queuedBytes: number;
+  /** The memory of its connection. @default it has no connection */
+  readonly account?: Account | undefined;
+  /** Whether the memory for clients is used up. If so, `onDrained` tells when that has ended. */
+  mustWait?(): boolean;
+  /** It has changed something, so its method must not be called again. See `UnaryMethod`. */
+  wrote?(): void;
   /** A part of a message has arrived, and the rest has not. */
   readonly isReceiving?: boolean;
   /** Calls `then` whenever messages that had to wait have been sent. */
@@ -64,7 +71,20 @@ export interface Call<R> {
   fail(error: GrpcError): void;
 }
 
-/** A method with one request. `handle` may throw GrpcFailure. */
+/** Whether a call should send nothing more until `onDrained`.
+ * @param bytesMax how much may wait for its client */
+export function isFull(call: Pick<Call<never>, 'queuedBytes' | 'mustWait'>, bytesMax: number) {
+  return call.queuedBytes >= bytesMax || call.mustWait?.() === true;
+}
+
+/** The error for what can neither wait nor be held. */
+export const noMemory: GrpcError = {
+  code: statusCode.resourceExhausted,
+  message: 'too many requests or responses of this client are waiting: await some of them first',
+};
+
+/** A method with one request. `handle` may throw GrpcFailure. If there is no memory for its reply
+ * and it has not written, the reply is dropped, and `handle` is called again when there is. */
 export interface UnaryMethod {
   readonly request: MessageType;
   readonly response: MessageType;
@@ -76,6 +96,8 @@ export interface UnaryMethod {
 
 /** Receives the messages of a client. `message` may throw GrpcFailure. */
 export interface MessageReceiver<T> {
+  /** Its `Pass`, if the login is in a message. Pause the call while that is checked. */
+  readonly pass?: object;
   message(value: T): void;
   /** The client sends no more messages. */
   ended(): void;
@@ -90,12 +112,36 @@ export interface StreamMethod {
   readonly open: (call: Call<never>) => MessageReceiver<never>;
 }
 
+/** What shows the login of a call. */
+export type Sender = Pick<Call<never>, 'client' | 'token'>;
+
+/** Tells whether the sender of a call has logged in, or needs no login. */
+export interface LoginCheck {
+  /** As far as this server knows now. */
+  isValid(sender: Sender, receiver?: MessageReceiver<never>): boolean;
+  /** By the newest state of the cluster. @param answer gets null if it is valid */
+  check(
+    sender: Sender,
+    receiver: MessageReceiver<never> | undefined,
+    answer: (error: GrpcError | null) => void,
+  ): void;
+}
+
+/** Checks the login before a large message. A method without a check gets only small ones. */
+export function checkLogin({ login }: Method, ...args: Parameters<LoginCheck['check']>): void {
+  const message = 'this method takes only small messages';
+  if (login === undefined) args[2]({ code: statusCode.resourceExhausted, message });
+  else login.check(...args);
+}
+
 /** A method of a service. */
 export type Method = (UnaryMethod | StreamMethod) & {
   /** @default its calls are not counted */
   readonly meter?: RequestMeter;
   /** The error for a request that cannot be decoded. @default INTERNAL, as in gRPC's libraries */
   readonly malformed?: ((reason: string) => GrpcError) | undefined;
+  /** @default no sender counts as logged in */
+  readonly login?: LoginCheck;
   /** Largest request, bytes. @default that of all methods */
   readonly requestBytesMax?: number;
 };

@@ -2,6 +2,7 @@
  * Creates the front ends of a server from its configuration. They outlast its runs.
  */
 
+import { ClientMemory } from '../base/client-memory.js';
 import type { Meters } from '../base/meters.js';
 import type { Usage } from '../base/usage.js';
 import { Audit } from '../front/base/audit.js';
@@ -44,7 +45,8 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const hasSecret = config.secret !== null;
   const gate = () => grpc.gate;
   const hosts = { hostNames: hostNamesOf(config), hostWhitelist: config.hostWhitelist };
-  const shared = { clock: nodeClock, log, meters, gate, ...hosts };
+  const memory = new ClientMemory(nodeClock, memoryBudget(config.memoryBytesMax).clients, log);
+  const shared = { clock: nodeClock, log, meters, memory, gate, ...hosts };
   const page: ConsoleFront = new ConsoleFront({
     ...shared,
     timeline,
@@ -78,7 +80,6 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const grpc: GrpcFront = new GrpcFront({
     ...shared,
     requestBytesMax: config.maxRequestBytes,
-    heldBytesMax: memoryBudget(config.memoryBytesMax).clientBuffers,
     audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
     apis: (backend) => [

@@ -5,6 +5,7 @@
 import { createHash, randomInt } from 'node:crypto';
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
+import { mebibyte } from '../base/units.js';
 import { etcdApi } from '../front/etcd/etcd-api.js';
 import type { StoreFile } from '../front/etcd/etcd-context.js';
 import type { Api, Backend } from '../front/grpc/api.js';
@@ -29,15 +30,13 @@ export function apisOf(
   storeFile: () => StoreFile | null,
   options: QuorateOptions,
 ): readonly Api[] {
-  const memory = memoryBudget(config.memoryBytesMax);
   const etcd = etcdApi(backend, {
     hash: hashText,
     random: () => randomInt(2 ** 47),
     progressMillis: config.watchProgressNotifyInterval,
     txnOpsMax: config.maxTxnOps,
     requestBytesMax: config.maxRequestBytes,
-    watchMemoryMax: memory.clientBuffers,
-    responseBytesMax: memory.response,
+    responseBytesMax: Math.min(memoryBudget(config.memoryBytesMax).clients / 8, 64 * mebibyte),
     storage: etcdStorage,
     storeFile,
   });

@@ -40,12 +40,8 @@ export interface MemoryBudget {
   readonly logTail: number;
   /** Each queue of entries or of forwarded commands to another server. */
   readonly peerQueue: number;
-  /** Each of these: open requests of gRPC, bodies of JSON, etcd's watches. */
-  readonly clientBuffers: number;
-  /** The long responses of etcd's API, between measuring and sending them. */
-  readonly response: number;
-  /** The buffers and watches of ZooKeeper's clients. */
-  readonly zooKeeper: number;
+  /** The requests, replies and watches of all clients. See `ClientMemory`. */
+  readonly clients: number;
 }
 
 /** Looks at this machine and this process. */
@@ -71,9 +67,7 @@ export function memoryBudget(wanted: number | null, memory = availableMemory()):
     uncommitted: buffer(1 / 16, 64),
     logTail: buffer(1 / 64, 16),
     peerQueue: buffer(1 / 32, 64),
-    clientBuffers: Math.min(onHeap(1 / 8), 256 * mebibyte),
-    response: buffer(1 / 8, 256),
-    zooKeeper: onHeap(1 / 8),
+    clients: Math.min(onHeap(1 / 4), 2048 * mebibyte),
   };
 }
 

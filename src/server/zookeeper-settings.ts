@@ -15,7 +15,6 @@ import type { ZooKeeperDeps } from '../front/zookeeper/zookeeper-ports.js';
 import type { ClientPath } from '../grpc/methods.js';
 import { portOf } from '../wire/bytes/addresses.js';
 import type { ServerConfig } from './config.js';
-import { memoryBudget } from './memory-budget.js';
 import { openFiles } from './process/open-files.js';
 
 /** The share of the sockets that ZooKeeper's clients may use. The rest is for other servers and
@@ -23,7 +22,7 @@ import { openFiles } from './process/open-files.js';
 const socketShare = 0.9;
 
 /** What the front end gets from the server. */
-interface Given extends Pick<ZooKeeperDeps, 'clock' | 'log' | 'meters' | 'gate' | 'saslUsers'> {
+interface Given extends Omit<ZooKeeperDeps, 'hash' | 'randomBytes' | 'superDigest' | 'describe'> {
   /** Most open connections of all kinds. */
   readonly sockets: number;
 }
@@ -35,7 +34,6 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
     timeoutMillisMax: config.zookeeperTimeoutMax,
     requestBytesMax: config.zookeeperRequestBytesMax,
     connectionsMax: Math.floor(Math.min(given.sockets, 2 ** 20) * socketShare),
-    heldBytesMax: memoryBudget(config.memoryBytesMax).zooKeeper,
   };
   const [first] = config.zookeeperListen;
   const dataDir = resolve(config.data);

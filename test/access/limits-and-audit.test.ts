@@ -230,7 +230,7 @@ test('the audit log has each change, refusal and failed login, and no value', as
     'ann console do/write UNAUTHENTICATED',
     'root console setPolicy policy voters=3 ok',
     'secret quorate.v1 removeMember member nobody NOT_FOUND',
-    ' zookeeper multi znode /1 znode /2 znode /3 znode /4 unknown',
+    ' zookeeper multi znode /1 znode /2 znode /3 znode /4 noAuth',
     'ann zookeeper delete znode /a4 unknown',
   ]);
   const remote = lines.filter(({ secret }) => !secret).map(({ from }) => from);

@@ -143,6 +143,21 @@ test('a forbidden write never reaches the log, and a skip lets its session go on
     assert.is(await stage.operator.get('b'), null);
   }));
 
+test('a forbidden append of a pipeline fails in its turn, and never reaches the log', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('streams', 'a')]);
+    const client = new GrpcClient(stage.address);
+    const pipeline = client.pipeline('AppendPipeline', await stage.token('ann'));
+    const ended = once(pipeline, 'error');
+    pipeline.write({ stream: 'a', records: [text('1')] });
+    await once(pipeline, 'data');
+    const before = (await stage.operator.status()).lastIndex;
+    for (let count = 0; count < 20; count++) pipeline.write({ stream: 'b', records: [text('2')] });
+    assert.match(failureText((await ended)[0]), 'PERMISSION_DENIED');
+    assert.is((await stage.operator.status()).lastIndex, before);
+    client.close();
+  }));
+
 test('a batch ends with its login, and all calls fail after a wrong one', () =>
   withStage({}, async (stage) => {
     await stage.addUser('ann', [may('keys', 'a')]);

@@ -2,10 +2,7 @@
  * The attacks of floods.ts. None of them makes a valid request.
  */
 
-import { frameFlag, frameType, u32 } from '../../src/http2/frames.js';
-import { HpackEncoder } from '../../src/http2/hpack.js';
-import { preface } from '../../src/http2/http2-connection.js';
-import { frame } from '../http2/http2-peer.js';
+import { frame, frameFlag, frameType, headerBlock, preface, u32 } from '../front/http2-frames.js';
 import { helloFrame } from '../zookeeper/zk-client.js';
 
 /** What each connection of an attack sends. */
@@ -22,10 +19,7 @@ const join = (...parts: readonly (Uint8Array | string)[]): Uint8Array =>
 
 const http2 = join(preface, frame(frameType.settings, 0, 0));
 const request = [':method', 'POST', ':scheme', 'http', ':path', '/etcdserverpb.KV/Put'];
-const block = new HpackEncoder().encode(
-  [...request, 'content-type', 'application/grpc'],
-  () => false,
-);
+const block = headerBlock([...request, ':authority', 'a', 'content-type', 'application/grpc']);
 const headers = (id: number): Uint8Array =>
   frame(frameType.headers, frameFlag.endHeaders, id, block);
 
@@ -71,6 +65,16 @@ export const attacks: Readonly<Record<string, Attack>> = {
   },
   pings: { starts: [http2], next: repeating(frame(frameType.ping, 0, 0, new Uint8Array(8))) },
   acks: { starts: [http2], next: repeating(frame(frameType.settings, frameFlag.ack, 0)) },
+  priorities: {
+    starts: [http2],
+    next: repeating(frame(frameType.priority, 0, 1, [0, 0, 0, 0, 1])),
+  },
+  unknown: { starts: [http2], next: repeating(frame(0x42, 0, 0)) },
+  continuations: {
+    starts: [join(http2, frame(frameType.headers, 0, 1, block))],
+    next: repeating(frame(frameType.continuation, 0, 1)),
+  },
+  empty: { starts: [longCall], next: repeating(frame(frameType.data, 0, 1)) },
   data: { starts: [longCall], next: repeating(frame(frameType.data, 0, 1, [0])) },
   resets: { starts: [http2], next: opening((id) => [frame(frameType.rstStream, 0, id, u32(8))]) },
   streams: { starts: [http2], next: opening(() => []) },

@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ClientMemory } from '../../src/base/client-memory.js';
 import { lengthOf } from '../../src/base/join-bytes.js';
 import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
 import { keyValue } from '../../src/front/etcd/key-requests.js';
@@ -33,11 +34,12 @@ function server() {
     const result = machine.scanKeys(op).step(Number.POSITIVE_INFINITY) ?? {};
     answer('code' in result ? { ok: false, error: result } : { ok: true, value: { result } });
   };
-  const options = { responseBytesMax: 10_000_000 };
-  const context = { clock, options, state: machine, replica: { readKeys } };
+  const account = new ClientMemory(clock, 45_000_000).open(() => undefined);
+  account.authenticate();
+  const context = { clock, state: machine, replica: { readKeys } };
   const ranges = new LongRanges(context as unknown as EtcdContext);
   const list = (limit = 0) => {
-    const client = new Client(clock);
+    const client = Object.assign(new Client(clock), { account });
     const all = wholeRange({ key: text('a'), end: text('z') });
     ranges.answer(
       { ...all, limit, revision: machine.revision },

@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type Account, ClientMemory } from '../../src/base/client-memory.js';
 import { mebibyte } from '../../src/base/units.js';
 import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
 import { watchService } from '../../src/front/etcd/watch-service.js';
@@ -20,12 +21,13 @@ type Response = Writable<WatchResponse>;
 
 const nothing = (): void => undefined;
 
-/** A server with real watches and a real store. */
-function server(watchMemoryMax: number, responseBytesMax?: number) {
+/** A server with real watches and a real store.
+ * @param memoryBytes for watches, and as much again for events */
+function server(memoryBytes: number, responseBytesMax = 64 * mebibyte) {
   const stage = new WatchStage();
   const context = {
     clock: stage.clock,
-    options: { watchMemoryMax, responseBytesMax },
+    options: { responseBytesMax },
     local: { isCurrent: true, hasCaughtUp: true },
     header: (revision: number) => ({ revision }),
     replica: {
@@ -45,14 +47,17 @@ function server(watchMemoryMax: number, responseBytesMax?: number) {
   const unguarded = watchService({ ...context, gate } as unknown as EtcdContext);
   const [service] = Object.values(serviceOf(guard, WatchDefinition, unguarded));
   const method = service?.['Watch'] as StreamMethod;
-  return { stage, open: () => open(method) };
+  const memory = new ClientMemory(stage.clock, (memoryBytes * 16) / 7);
+  return { stage, open: () => open(method, memory.open(nothing)) };
 }
 
-function open(method: StreamMethod) {
+function open(method: StreamMethod, account: Account) {
+  account.authenticate();
   const sent: Response[] = [];
   const failures: number[] = [];
   const call = {
     client: {},
+    account,
     queuedBytes: 0,
     onDrained: nothing,
     send: (response: Response) => sent.push(response),
@@ -78,15 +83,15 @@ function writeLarge(stage: WatchStage): void {
   stage.clock.settle();
 }
 
-test('a server refuses watches above its limit, until others end', () => {
-  const { open } = server(2000);
-  const [first, second] = [open(), open()];
-  assert.equal([first.watch(), first.watch(), second.watch()], [true, true, true]);
-  assert.is(second.watch(), false);
+test('a server refuses watches above the share of a client, until others end', () => {
+  const { open } = server(100_000);
+  const [first, second, key] = [open(), open(), 'k'.repeat(10_000)];
+  assert.equal([first.watch(key), first.watch(key), first.watch(key)], [true, true, false]);
+  assert.equal([second.watch(key), second.watch(key)], [true, false]);
   first.cancel(0);
-  assert.equal([second.watch(), second.watch()], [true, false]);
+  assert.equal([first.watch(key.repeat(2)), first.watch()], [false, true]);
   first.leave();
-  assert.equal([second.watch('k'.repeat(1000)), second.watch()], [false, true]);
+  assert.equal([second.watch(key), second.watch(key)], [true, false]);
 });
 
 test('the watches of one call collect a large revision one after the other', () => {
@@ -114,7 +119,7 @@ test('of too many calls that collect a large revision, at least one gets it', ()
 });
 
 test('a revision that is too large for one response comes in fragments, the next not', () => {
-  const { stage, open } = server(5_000_000, 4_000_000);
+  const { stage, open } = server(5_000_000, 1_000_000);
   const call = open();
   call.watch();
   writeLarge(stage);
@@ -129,7 +134,7 @@ test('a revision that is too large for one response comes in fragments, the next
 });
 
 test('a previous value counts towards that size, also if it is a part of its own', () => {
-  const { stage, open } = server(50_000_000, 8 * mebibyte);
+  const { stage, open } = server(50_000_000, 2 * mebibyte);
   const keys = Array.from({ length: 12 }, (_, n) => `k${n}`);
   for (const key of keys) stage.apply(txn([], [put(key, 'x'.repeat(mebibyte))]));
   const call = open();

@@ -58,8 +58,10 @@ export class GrpcClient {
   }
 
   /** Makes a call with many requests. */
-  pipeline(name = 'AppendPipeline'): grpc.ClientDuplexStream<object, Message> {
-    return this.#client.makeBidiStreamRequest(...method(name));
+  pipeline(name = 'AppendPipeline', token?: string): grpc.ClientDuplexStream<object, Message> {
+    const metadata = new grpc.Metadata();
+    if (token !== undefined) metadata.set('authorization', token);
+    return this.#client.makeBidiStreamRequest(...method(name), metadata);
   }
 }
 

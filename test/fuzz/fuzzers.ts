@@ -8,9 +8,6 @@
 import { createContext, Script } from 'node:vm';
 import { silentLog } from '../../src/base/log.js';
 import { decode, ProtobufError } from '../../src/grpc/protobuf.js';
-import { HpackDecoder } from '../../src/http2/hpack.js';
-import { Http2Error } from '../../src/http2/http2-error.js';
-import { RequestHeaders } from '../../src/http2/request-headers.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { nodeClock } from '../../src/transport/api/node-clock.js';
 import * as binary from './binary-inputs.js';
@@ -44,14 +41,11 @@ export const fuzzers: Readonly<Record<string, Remote | Local>> = {
   http1: { input: http.http1Input, deep: succeeded, ways: ['plain', 'plain', 'metrics'] },
   json: { input: http.jsonInput, deep: succeeded },
   console: { input: http.consoleInput, deep: succeeded },
-  http2: { input: http.http2Input, deep: /grpc-status/ },
-  grpc: { input: http.grpcInput, deep: /grpc-status\x010/ },
+  // `grpc-status` in Huffman's code.
+  http2: { input: http.http2Input, deep: /\x9a\xca\xc8\xb2\x12\x34\xda\x8f/ },
+  grpc: { input: http.grpcInput, deep: /\x9a\xca\xc8\xb2\x12\x34\xda\x8f\x010/ },
   zookeeper: { input: binary.zooKeeperInput, deep: secondReply },
   sasl: { input: binary.saslInput, deep: /nonce=.*\0\0\0\x02\0\0\0/s },
-  hpack: (chance) => {
-    const block = chance.damaged(http.hpackInput(chance));
-    return accepts(Http2Error, () => new HpackDecoder().decode(block, new RequestHeaders().add));
-  },
   protobuf: (chance) => {
     const [type, bytes] = http.protobufInput(chance);
     return accepts(ProtobufError, () => decode(type, chance.damaged(bytes)));

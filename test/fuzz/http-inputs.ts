@@ -10,12 +10,17 @@ import { bytesOf, jsonOf as messageJson } from '../../src/front/grpc/json-messag
 import { descriptors } from '../../src/grpc/descriptors.js';
 import type { Method } from '../../src/grpc/methods.js';
 import type { MessageType } from '../../src/grpc/protobuf.js';
-import { frameFlag, frameType, payloadBytesMax, u32 } from '../../src/http2/frames.js';
-import { HpackEncoder } from '../../src/http2/hpack.js';
-import { preface } from '../../src/http2/http2-connection.js';
 import type { ServerConfig } from '../../src/server/config.js';
 import { apisOf } from '../../src/server/http-settings.js';
-import { frame } from '../http2/http2-peer.js';
+import {
+  frame,
+  frameFlag,
+  frameType,
+  headerBlock,
+  payloadBytesMax,
+  preface,
+  u32,
+} from '../front/http2-frames.js';
 import { type Chance, joined } from './chance.js';
 
 /** Stands for any object. Only the descriptions of the methods are used. */
@@ -97,16 +102,6 @@ export function protobufInput(chance: Chance): readonly [MessageType, Uint8Array
   return [request, requestBytes(chance, path)];
 }
 
-/** A block of HPACK, for a decoder that has seen nothing yet. */
-export function hpackInput(chance: Chance): Uint8Array {
-  const headers = grpcHeaders(chance, chance.pick(methodList)[0], '');
-  const encoder = new HpackEncoder();
-  if (chance.oneIn(4)) encoder.resize(chance.below(300));
-  const block = () => Uint8Array.from(encoder.encode(headers, () => chance.oneIn(2)));
-  // Our encoder does not use Huffman's code. This is from RFC 7541, C.4.1.
-  return joined(block(), Buffer.from('418cf1e3c2e5f23a6ba0ab90f4ff', 'hex'), block());
-}
-
 function grpcHeaders(chance: Chance, path: string, token: string): readonly string[] {
   const more = [
     ['grpc-timeout', chance.pick(['1n', '5m', '1S', '99999999H'])],
@@ -115,17 +110,16 @@ function grpcHeaders(chance: Chance, path: string, token: string): readonly stri
     ['token', token],
     ['te', 'trailers'],
   ].filter(() => chance.oneIn(3));
-  const start = [':method', 'POST', ':scheme', 'http', ':path', `/${path}`];
+  const start = [':method', 'POST', ':scheme', 'http', ':authority', 'a', ':path', `/${path}`];
   const all = [...start, 'content-type', 'application/grpc', ...more.flat()];
   return all.map((text) => chance.damaged(text, 100).toString('latin1'));
 }
 
 /** The frames of some calls. */
 function callFrames(chance: Chance, token: string): Uint8Array[] {
-  const encoder = new HpackEncoder();
   const call = (at: number): Uint8Array[] => {
     const [id, [path, method]] = [2 * at + 1, chance.pick(methodList)];
-    const block = encoder.encode(grpcHeaders(chance, path, token), () => chance.oneIn(2));
+    const block = headerBlock(grpcHeaders(chance, path, token));
     const cut = chance.below(block.length);
     const frames = [
       frame(frameType.headers, 0, id, block.slice(0, cut)),

@@ -17,6 +17,7 @@ import {
   toUseLease,
 } from '../../src/machine/commands/auth-commands.js';
 import type { Order } from '../../src/machine/commands/built-commands.js';
+import { prefixed } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { KeyRange } from '../../src/machine/commands/key-commands.js';
 import type { ZnodeRequest } from '../../src/machine/commands/znode-commands.js';
@@ -299,6 +300,24 @@ test('the keys of a lease are checked once, however many puts of a transaction n
   const success = [put('a', 1), put('b', 2), put('c', 1), put('d', 2)];
   bench.session(bench.ann)({ op: 'txn', compares: [], success, failure: [] });
   assert.equal(asked, [1, 2]);
+});
+
+test('a znode is not written if its permission has ended since it was proposed', () => {
+  const users = new Users({ access: 'write', ...prefixed('znodes', '/') }).enable();
+  const { znodes } = users.machine;
+  const write = (sequence: number, request: ZnodeRequest): void => {
+    const [session = 0] = znodes.sessions.keys();
+    const writes = [{ session, attachment: 1, sequence, request }];
+    users.apply({ op: 'writeZnodes', tag: null, isFull: false, writes });
+  };
+  const acl = [{ permissions: 31, scheme: 'world', id: 'anyone' }];
+  const create = { op: 'create', data: null, acl, mode: 0, ttlMillis: 0 } as const;
+  const asked = { password: new Uint8Array(16), timeoutMillis: 4000, lastZxid: 0 };
+  write(0, { op: 'connect', ...asked, identities: [], caller: users.ann });
+  write(1, { ...create, path: '/a' });
+  users.change({ kind: 'revokeRole', user: 'ann', role: 'app' });
+  write(2, { ...create, path: '/b' });
+  assert.equal([znodes.tree.find('/a')?.path, znodes.tree.find('/b')], ['/a', undefined]);
 });
 
 test('a session of ZooKeeper cannot go on once its user may not have its ephemeral node', () => {

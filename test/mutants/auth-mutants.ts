@@ -373,7 +373,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/machine/znodes/znode-ops.ts',
     from: 'context.isPermitted?.(needOf(op)) === false',
     to: 'false',
-    killer: inWorlds,
+    killer: { file: 'machine/auth.test.ts', test: 'since it was proposed' },
     why: 'a znode is written after the permission was revoked',
   },
   {

@@ -33,9 +33,9 @@ export const frontMutants: readonly Mutant[] = [
     name: 'watches-without-limit',
     traps: [],
     file: 'src/front/etcd/watch-service.ts',
-    from: 'this.#held.watches += cost;',
+    from: 'this.#call.account?.keep(cost);',
     to: '',
-    killer: { file: 'etcd/watch-limits.test.ts', test: 'above its limit' },
+    killer: { file: 'etcd/watch-limits.test.ts', test: 'above the share' },
     why: 'one client uses all memory of a server',
   },
   {

@@ -5,6 +5,7 @@
 import type { Mutant } from './mutant.js';
 
 const counted = { file: 'machine/stored-bytes.test.ts', test: 'a new measurement' };
+const attacked = (test: string) => ({ file: 'front/admission.test.ts', test });
 const atServer = (test: string) => ({ file: 'access/limits-and-audit.test.ts', test });
 
 const rows: readonly Omit<Mutant, 'traps'>[] = [
@@ -73,12 +74,84 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     why: 'strangers see the status without a decision of the operator',
   },
   {
-    name: 'flood-unfinished-requests-unlimited',
-    file: 'src/front/grpc/grpc-front.ts',
-    from: 'if (this.#memory.used > this.#memory.limit) this.#freeMemory();',
+    name: 'flood-useless-frames-unlimited',
+    file: 'src/front/grpc/http2-session.ts',
+    from: 'if (bytesRead > this.#allowedBytes) this.#cut();',
     to: '',
-    killer: { file: 'front/floods.test.ts', test: 'a memory limit' },
-    why: 'a stranger fills the memory with messages that never end',
+    killer: { file: 'front/floods.test.ts', test: 'floods are ended' },
+    why: 'a stranger keeps a server busy with frames that have no effect',
+  },
+  {
+    name: 'flood-ended-session-kept',
+    file: 'src/front/grpc/http2-session.ts',
+    from: 'this.#probe(nowMillis);',
+    to: '',
+    killer: { file: 'front/http2-session.test.ts', test: 'that Node does not report' },
+    why: 'a stranger uses up all sockets with one wrong frame on each',
+  },
+  {
+    name: 'flood-paused-call-reads-on',
+    file: 'src/grpc/message-reader.ts',
+    from: 'if (isPaused !== this.#isStreamPaused) stream.setPaused(isPaused);',
+    to: '',
+    killer: { file: 'front/http2-session.test.ts', test: 'a paused call' },
+    why: 'a client that should wait gets an error, when its messages have filled its share',
+  },
+  {
+    name: 'admission-large-message-without-login',
+    file: 'src/front/grpc/guarded-calls.ts',
+    from: 'passFor(sender, receiver).isLoggedIn',
+    to: 'passFor(sender, receiver) !== null',
+    killer: attacked('a large message needs a login'),
+    why: 'a stranger makes a server decode megabytes',
+  },
+  {
+    name: 'admission-large-znode-request-without-login',
+    file: 'src/front/zookeeper/admission.ts',
+    from: '!restores || length > setWatchesBytesMax',
+    to: 'false',
+    killer: attacked('a large message needs a login'),
+    why: 'a stranger writes long names to the log',
+  },
+  {
+    name: 'admission-znode-write-proposed-unchecked',
+    file: 'src/front/zookeeper/access.ts',
+    from: 'this.#pass.denial(() => needOf(one)) !== null',
+    to: 'needOf(one) === null',
+    killer: attacked('only those with a permission'),
+    why: 'a user without a permission fills the log',
+  },
+  {
+    name: 'admission-sessions-unlimited',
+    file: 'src/front/zookeeper/access.ts',
+    from: 'this.#gate.hasUsers && !this.isLoggedIn;',
+    to: 'false;',
+    killer: attacked('at a limited rate'),
+    why: 'a stranger fills the log with sessions',
+  },
+  {
+    name: 'admission-reply-without-room',
+    file: 'src/grpc/reply-room.ts',
+    from: 'if (isPaid || account.hasRoom(bytes)) return true;',
+    to: 'if (bytes > 0) return true;',
+    killer: attacked('clients that do not read'),
+    why: 'clients that do not read fill the memory with replies',
+  },
+  {
+    name: 'admission-client-with-progress-disconnected',
+    file: 'src/base/client-memory.ts',
+    from: 'progressAt <= since',
+    to: 'progressAt >= since',
+    killer: { file: 'zookeeper/front.test.ts', test: 'only one without progress' },
+    why: 'a client loses its connection only because it is large',
+  },
+  {
+    name: 'admission-answers-between-writes-unlimited',
+    file: 'src/front/zookeeper/open-requests.ts',
+    from: 'if (this.#reservedBytes >= reservedBytesMax) return true;',
+    to: '',
+    killer: { file: 'zookeeper/front.test.ts', test: 'reads between two writes' },
+    why: 'a client that reads promptly is disconnected',
   },
 ];
 

@@ -31,7 +31,7 @@ export const maintenanceMutants: readonly Mutant[] = [
     name: 'snapshot-without-back-pressure',
     traps: [],
     file: 'src/front/etcd/long-calls.ts',
-    from: ' && call.queuedBytes < queuedBytesMax',
+    from: ' && !isFull(call, queuedBytesMax)',
     to: '',
     killer: { file: 'etcd/long-calls.test.ts', test: 'only as fast as its client reads' },
     why: 'a slow client makes the server hold the whole file',

@@ -229,9 +229,9 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-memory-unlimited',
-    file: connections,
-    from: 'while (bytes > 0 && ',
-    to: 'while (bytes < 0 && bytes > 0 && ',
+    file: 'src/front/zookeeper/admission.ts',
+    from: 'this.account.hold(bytes - this.#heldBytes);',
+    to: '',
     killer: front('the memory of all connections'),
     why: 'any client can make a server run out of memory',
   },

@@ -8,7 +8,7 @@ import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { HandshakeRate } from '../../src/transport/gate/handshake-rate.js';
+import { KeyedTokenBucket } from '../../src/base/token-bucket.js';
 import { Keystream, opens } from '../../src/transport/gate/keystream.js';
 import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
 
@@ -113,19 +113,23 @@ test('no stream goes past its last block: it reports it before', () => {
 });
 
 test('a host has a burst and then its pace, others are untouched, and all is forgotten', () => {
-  const rate = new HandshakeRate(10);
+  let now = 0;
+  const buckets = new KeyedTokenBucket(() => now);
   const taken = (host: string): number => {
     let count = 0;
-    while (rate.take(host)) count += 1;
+    while (buckets.take(host, { burst: 50, perSecond: 10 }) === 0) count += 1;
     return count;
   };
   assert.is(taken('192.0.2.1'), 50);
   assert.is(taken('192.0.2.2'), 50);
-  rate.tick(1000);
+  now += 1000;
   assert.is(taken('192.0.2.1'), 10);
-  assert.is(rate.hosts, 2);
-  for (let i = 0; i < 20; i += 1) rate.tick(250);
-  assert.is(rate.hosts, 0);
+  assert.is(buckets.size, 2);
+  for (let n = 0; n < 100; n += 1) {
+    now += 5000;
+    assert.is(taken(`198.51.100.${n}`), 50);
+  }
+  assert.ok(buckets.size <= 4);
   assert.is(taken('192.0.2.1'), 50);
 });
 

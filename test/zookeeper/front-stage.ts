@@ -5,6 +5,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { EventEmitter } from 'node:events';
+import { ClientMemory } from '../../src/base/client-memory.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import type { Log } from '../../src/base/log.js';
 import { Meters } from '../../src/base/meters.js';
@@ -75,9 +76,12 @@ export class MemorySocket extends EventEmitter {
   }
 }
 
+type Settings = Partial<ZooKeeperSettings> & { readonly memoryBytes?: number };
+
 /** One server. */
 export class StageServer {
   readonly front: ZooKeeperFront;
+  readonly memory: ClientMemory;
   machine = new Machine(base);
   /** While it is true, the server applies no entries. */
   isBehind = false;
@@ -87,16 +91,18 @@ export class StageServer {
   refusal: ErrorInfo | null = null;
   readonly #stage: FrontStage;
 
-  constructor(stage: FrontStage, settings: Partial<ZooKeeperSettings>) {
+  constructor(stage: FrontStage, settings: Settings) {
     const { clock, log } = stage;
-    const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 100, heldBytesMax: 2 ** 28 };
+    const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 100 };
     this.#stage = stage;
+    this.memory = new ClientMemory(clock, settings.memoryBytes);
     this.front = new ZooKeeperFront(
       { timeoutMillisMin: 4000, timeoutMillisMax: 40_000, ...limits, ...settings },
       {
         ...{ clock, log, meters: stage.meters, randomBytes, describe: () => ({}) },
         hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
         gate: () => gate(),
+        memory: this.memory,
         superDigest: digestOf('root:secret'),
         saslUsers: new Map([['chris', 'secret']]),
       },
@@ -189,7 +195,7 @@ export class FrontStage {
   readonly one: StageServer;
   readonly two: StageServer;
 
-  constructor(settings: Partial<ZooKeeperSettings> = {}) {
+  constructor(settings: Settings = {}) {
     this.one = new StageServer(this, settings);
     this.two = new StageServer(this, settings);
   }

@@ -24,7 +24,7 @@ const annOnly = [{ perms: 31, scheme: 'digest', id: digestOf('ann:one') }];
 const socketOf = (client: ZkClient): MemorySocket => client.socket as MemorySocket;
 
 function heldBytes(stage: FrontStage): number {
-  return stage.one.front.usages().find(({ name }) => name === 'zookeeper-memory')?.used ?? -1;
+  return stage.one.memory.usage().used;
 }
 
 test('the writes of a turn are one command, and each read sees just the earlier ones', () => {
@@ -220,41 +220,54 @@ test('a client that does not read is not served further, and loses no reply', ()
   assert.equal(errorsOf(answers), Array(102).fill(0));
 });
 
-test('the memory of all connections is limited, and the one that holds the most is closed', () => {
-  const stage = new FrontStage({ heldBytesMax: 1_000_000 });
+test('the memory of all connections is limited, and only one without progress is closed', () => {
+  const stage = new FrontStage({ memoryBytes: 3_000_000 });
   const [modest, greedy, slow] = [stage.one.connect(), stage.one.connect(), stage.one.connect()];
   const watch = (at: number): Request => ({ op: 'exists', path: `/${at}`, watch: true });
   stage.ask(modest, watch(0));
-  stage.ask(greedy, ...Array.from({ length: 4000 }, (_, at) => watch(at)));
-  assert.ok(greedy.isClosed, 'watches count');
+  const answers = stage.ask(greedy, ...Array.from({ length: 4000 }, (_, at) => watch(at)));
+  assert.equal([...new Set(errorsOf(answers))], [-101, -125], 'watches count');
   const path = `/${'p'.repeat(10_000)}`;
   stage.ask(slow, { op: 'addWatch', path, type: 0 });
   socketOf(slow).pause();
   stage.ask(modest, create(path));
-  for (let round = 0; round < 100; round++) stage.ask(modest, set(path));
+  for (let round = 0; round < 200; round++) stage.ask(modest, set(path));
   assert.ok(slow.isClosed, 'events count');
   const partial = [1, 2].map(() => stage.one.connect());
-  for (const { socket } of partial) socket.write(Buffer.concat([int(1e6), Buffer.alloc(600_000)]));
+  for (const { socket } of partial) socket.write(Buffer.concat([int(1e6), Buffer.alloc(60_000)]));
   stage.clock.settle();
-  assert.is(partial.filter(({ isClosed }) => isClosed).length, 1, 'incomplete requests count');
-  assert.not(modest.isClosed);
-  for (const client of [modest, ...partial]) client.close();
+  const closed = () => partial.map(({ isClosed }) => isClosed);
+  stage.pass(4000);
+  assert.equal([closed(), errorsOf(stage.ask(modest, get('/')))], [[false, false], [0]]);
+  stage.pass(1500);
+  assert.equal(closed(), [true, false], 'incomplete requests count');
+  assert.not(modest.isClosed || greedy.isClosed);
+  for (const client of [modest, greedy, ...partial]) client.close();
   stage.clock.settle();
   assert.is(heldBytes(stage), 0);
 });
 
-test('a request or a reply over its limit ends the connection, and so does a slow hello', () => {
-  const stage = new FrontStage({ connectionsMax: 4 });
-  const [long, greedy] = [stage.one.connect(), stage.one.connect()];
+test('reads between two writes are all answered, however large they become', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  const reads = Array.from({ length: 100 }, () => get('/a'));
+  const large = create('/a', { data: 'x'.repeat(1_000_000) });
+  assert.equal(errorsOf(stage.ask(client, large, ...reads, create('/b'))), Array(102).fill(0));
+  const again = stage.ask(client, create('/c'), ...reads, create('/d'));
+  assert.equal(errorsOf(again), Array(102).fill(0));
+});
+
+test('a request over its limit ends the connection, and so does a slow hello', () => {
+  const stage = new FrontStage({ connectionsMax: 3 });
+  const long = stage.one.connect();
   const [longHello, slowHello] = [stage.one.dial(), stage.one.dial()];
   longHello.write(int(1000).subarray(0, 3));
   slowHello.write(helloFrame({}).subarray(0, 20));
   assert.is(stage.one.connect().session, null, 'one connection too many');
   longHello.write(int(1000).subarray(3));
   long.socket.write(int(0x10_0000));
-  stage.ask(greedy, create('/a', { data: 'x'.repeat(1_000_000) }));
-  stage.ask(greedy, create('/b'), ...Array.from({ length: 100 }, () => get('/a')), create('/c'));
-  assert.equal([long.isClosed, longHello.destroyed, greedy.isClosed], [true, true, true]);
+  stage.clock.settle();
+  assert.equal([long.isClosed, longHello.destroyed], [true, true]);
   assert.not(slowHello.destroyed);
   stage.pass(10_250);
   assert.ok(slowHello.destroyed);

@@ -212,6 +212,11 @@ export class Pass {
     return this.#proved ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
   }
 
+  /** Whether the client has proved a name, or needs none. */
+  get isLoggedIn(): boolean {
+    return this.denial(() => []) === null;
+  }
+
   /** Checks a password, for protocols without tokens. No effect while authentication is off.
    * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if it was not checked */
   logIn(name: string, password: string, answer: (error: ErrorInfo | null) => void): void {

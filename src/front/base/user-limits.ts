@@ -1,6 +1,7 @@
 /**
  * Limits the requests and the open watches of each user at this server, over all protocols and
- * connections. The limits are in the replicated state. Source: docs/adr/0096.
+ * connections. The limits are in the replicated state. Source: docs/adr/0096. It also limits the
+ * only writes that need no login: those for ZooKeeper's sessions.
  *
  * Invariant: no limit keeps a client from renewing or ending its leases and sessions. Otherwise it
  * would lose its locks.
@@ -8,6 +9,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { Caller, Limits } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 
@@ -21,6 +23,15 @@ const uncounted: ReadonlySet<string> = new Set([
 /** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest
  * timeout. */
 const waitMillisMax = 1000;
+
+/** Such writes of one host, and of all. A large one counts once more for each `unitBytes`. One that
+ * would have to wait longer is given up, well before its client would. */
+const sessionRates = {
+  host: { burst: 2000, perSecond: 200 },
+  all: { burst: 10_000, perSecond: 1000 },
+};
+const unitBytes = 512;
+const sessionWaitMillisMax = 3000;
 
 /** Who makes a request. A `Pass` is one. */
 interface Sender {
@@ -36,14 +47,15 @@ export interface OpenWatches {
 /** Enforces each user's limits of requests and watches at this server. */
 export class UserLimits {
   readonly #replica: Pick<ReplicaApi, 'auth'>;
-  readonly #clock: Clock;
-  /** For each user: when all its requests so far are paid for, monotonic milliseconds. */
-  readonly #paidAt = new Map<string, number>();
+  /** By user, and by host. */
+  readonly #requests: KeyedTokenBucket;
+  readonly #sessions: KeyedTokenBucket;
   readonly #watches = new Map<string, Set<OpenWatches>>();
 
   constructor(replica: Pick<ReplicaApi, 'auth'>, clock: Clock) {
     this.#replica = replica;
-    this.#clock = clock;
+    this.#requests = new KeyedTokenBucket(() => clock.monotonicMillis());
+    this.#sessions = new KeyedTokenBucket(() => clock.monotonicMillis());
   }
 
   /** Counts a request. A user may send those of a whole second at once.
@@ -62,7 +74,17 @@ export class UserLimits {
   delay(sender: Sender): number {
     const rate = this.#limitsOf(sender)?.requestsPerSecond;
     if (!rate) return 0;
-    return Math.min(waitMillisMax, Math.max(0, this.#count(sender, rate, waitMillisMax)));
+    return Math.min(waitMillisMax, this.#count(sender, rate, waitMillisMax));
+  }
+
+  /** Counts a write for a session of a client without a login.
+   * @returns how long it must wait, milliseconds; null: too long */
+  sessionDelay(host: string, bytes: number): number | null {
+    const amount = 1 + Math.floor(bytes / unitBytes);
+    const own = this.#sessions.take(host, sessionRates.host, amount, sessionWaitMillisMax);
+    if (own > sessionWaitMillisMax) return null;
+    const all = this.#sessions.take('*', sessionRates.all, amount, sessionWaitMillisMax);
+    return all > sessionWaitMillisMax ? null : Math.max(own, all);
   }
 
   /** Why a user may not add a watch to `own`; null: the user may. */
@@ -84,24 +106,15 @@ export class UserLimits {
 
   /** Forgets the users who have no limits any more. */
   #tidy(): void {
-    for (const known of [this.#paidAt, this.#watches]) {
-      for (const name of known.keys()) {
-        if (this.#replica.auth?.state.limits.get(name) === undefined) known.delete(name);
-      }
+    for (const name of this.#watches.keys()) {
+      if (this.#replica.auth?.state.limits.get(name) === undefined) this.#watches.delete(name);
     }
   }
 
   /** Counts a request unless it is more than `earlyMax` too early.
    * @returns how much too early it is, milliseconds */
   #count({ caller: { name } }: Sender, rate: number, earlyMax: number): number {
-    const now = this.#clock.monotonicMillis();
-    const before = this.#paidAt.get(name);
-    if (before === undefined) this.#tidy();
-    const paidAt = Math.max(now, before ?? now) + 1000 / rate;
-    // Less than a nanosecond is an error of rounding.
-    const early = paidAt - now - 1000 - 1e-6;
-    if (early <= earlyMax) this.#paidAt.set(name, paidAt);
-    return early;
+    return this.#requests.take(name, { burst: rate, perSecond: rate }, 1, earlyMax);
   }
 
   #limitsOf(sender: Sender): Limits | undefined {

@@ -276,7 +276,8 @@ export class ConsoleFront implements Front {
     if (this.#streams.size >= readersMax) {
       throw new QuorateError('OVERLOADED', `${readersMax} pages are open here: use another server`);
     }
-    respond(response, 200, { 'content-type': 'text/event-stream', connection: 'close' });
+    if (request.httpVersionMajor === 1) response.setHeader('connection', 'close');
+    respond(response, 200, { 'content-type': 'text/event-stream' });
     this.#streams.add({
       response,
       followed,

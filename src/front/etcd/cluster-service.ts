@@ -176,6 +176,7 @@ function remove(context: EtcdContext, id: bigint, call: ListCall): void {
     if (removed.member === null) return answer();
     // As in etcd, any number of voters may remain, as long as a majority of them answers.
     const name = memberReference(removed.member.memberId);
+    call.wrote?.();
     context.gate.operate(passOf(call), { type: 'removeMember', name, force: true }, (outcome) => {
       if (outcome.ok) answer();
       else if (outcome.error.code === 'NOT_FOUND') call.fail(etcdErrors.memberNotFound);

@@ -44,11 +44,9 @@ export interface EtcdOptions {
   /** While this many bytes wait for a client's watches, further events stay in the store, not in
    * memory. @default 256 KiB */
   readonly watchBytesMax?: number;
-  /** Most bytes for all watches of the server, and as much again for the events that wait for the
-   * rest of their revision. @default 256 MiB */
-  readonly watchMemoryMax?: number;
-  /** See `responseLimits`. @default 256 MiB */
-  readonly responseBytesMax?: number;
+  /** The longest response that is encoded at once, bytes. It is in memory several times, and
+   * blocks the server meanwhile. */
+  readonly responseBytesMax: number;
   /** Most comparisons, and most operations in each branch, of a transaction. For a nested one,
    * subtract the longest list of each transaction around it. */
   readonly txnOpsMax: number;
@@ -64,12 +62,6 @@ export interface StoreFile {
   readonly sizes: { readonly fileBytes: number; readonly usedBytes: number };
   /** Gives its free space back. Resolves to null, or to why it could not. */
   shrink(): Promise<StoreError | null>;
-}
-
-/** The limits for the pages that all long ranges keep, and for a response that is encoded at once,
- * bytes. The second is in memory several times, and blocks the server meanwhile. */
-export function responseLimits({ responseBytesMax = 256 * 1024 * 1024 }: EtcdOptions) {
-  return { kept: responseBytesMax / 2, atOnce: responseBytesMax / 4 };
 }
 
 /** Executes commands and makes response headers for the services. */

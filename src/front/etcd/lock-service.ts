@@ -19,7 +19,7 @@ import type {
 } from '../../generated/v3electionpb/election.js';
 import type { LockDefinition, LockRequest } from '../../generated/v3lockpb/lock.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, isFull } from '../../grpc/methods.js';
 import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
 import { type Order, wholeRange } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
@@ -313,7 +313,7 @@ class Observer {
     this.#call = call;
     this.#name = name;
     this.#watches = context.replica.watches({
-      mayReport: () => call.queuedBytes < observedBytesMax,
+      mayReport: () => !isFull(call, observedBytesMax),
       reported: (_id, { rows }) => this.#changed(rows),
       ended: () => this.#look(),
     });

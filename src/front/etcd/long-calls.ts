@@ -7,7 +7,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, isFull } from '../../grpc/methods.js';
 import type { Steps } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 
@@ -56,7 +56,7 @@ export class LongCalls {
     };
     const slice = (): void => {
       const endMillis = clock.monotonicMillis() + sliceMillis;
-      while (!call.isOver && call.queuedBytes < queuedBytesMax) {
+      while (!call.isOver && !isFull(call, queuedBytesMax)) {
         const { done, value } = steps.next();
         if (done === true) call.end();
         else if (value !== null) take(value);

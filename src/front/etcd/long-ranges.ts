@@ -17,7 +17,7 @@ import type { Call, ReplyPart } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
 import type { KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
-import { type EtcdContext, responseLimits } from './etcd-context.js';
+import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 
 /** How a response is made of the keys of a range. */
@@ -64,7 +64,6 @@ interface LongRange extends ResponseOfKeys<object> {
 export class LongRanges {
   readonly #context: EtcdContext;
   readonly #measuring = new Queue<LongRange>();
-  #keptBytes = 0;
 
   constructor(context: EtcdContext) {
     this.#context = context;
@@ -102,10 +101,11 @@ export class LongRanges {
     const bytes = lengthOf(part);
     range.bytes += bytes;
     if (range.bytes > responseBytesMax) return range.call.fail(etcdErrors.tooManyBytes);
-    const fits = this.#keptBytes + bytes <= responseLimits(this.#context.options).kept;
-    if (fits && range.unkept === null) {
+    // The other calls of its client need memory too.
+    const { account } = range.call;
+    if (range.unkept === null && account?.hasRoom(2 * bytes)) {
       range.kept.push(part);
-      this.#keptBytes += bytes;
+      account.hold(bytes);
     } else range.unkept ??= range.unmeasured;
   }
 
@@ -132,6 +132,7 @@ export class LongRanges {
         this.#forget(range);
       } else if (call.queuedBytes >= queuedBytesMax) isPaused = true;
       else if (kept.length > 0) send(this.#takeKept(range));
+      else if (call.mustWait?.()) isPaused = true;
       else {
         this.#read(range, range.unkept as RangeOp, (page) => {
           range.unkept = page?.rest ?? null;
@@ -160,9 +161,9 @@ export class LongRanges {
     });
   }
 
-  #takeKept({ kept }: LongRange): ReplyPart {
+  #takeKept({ call, kept }: LongRange): ReplyPart {
     const part = kept.shift() as ReplyPart;
-    this.#keptBytes -= lengthOf(part);
+    call.account?.hold(-lengthOf(part));
     return part;
   }
 

@@ -4,7 +4,7 @@
  * Invariants: the revision in a header promises that everything up to it was sent, because clients
  * resume behind it. The changes of one revision are never split over responses, unless the client
  * allows it (`fragment`). A watch gets no change that was made after its user lost the permission.
- * The memory of all watches of a server is limited. Source: etcd's file `v3rpc/watch.go`.
+ * Its memory counts in the account of its client. Source: etcd's file `v3rpc/watch.go`.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -17,14 +17,14 @@ import type {
   WatchResponse,
 } from '../../generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../grpc/grpc-status.js';
-import type { Call, MessageReceiver } from '../../grpc/methods.js';
+import { type Call, isFull, type MessageReceiver } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
 import { watchedBytes } from '../../wire/client/client-messages.js';
 import { denialOf, type Handlers, passOf } from '../grpc/guarded-calls.js';
-import { type EtcdContext, responseLimits } from './etcd-context.js';
+import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { counter, keyRange, keyValue } from './key-requests.js';
 import { WatchResponses } from './watch-responses.js';
@@ -36,18 +36,9 @@ type Change = {
 /** See `EtcdOptions`. */
 const watchBytesDefault = 256 * 1024;
 
-/** See `EtcdOptions`. */
-const watchMemoryDefault = 256 * 1024 * 1024;
-
 /** Estimated bytes in V8 of a watch without its range, and of an event without its keys. */
 const watchCost = 600;
 const eventCost = 400;
-
-/** The bytes that all calls of a server hold: for watches, and for incomplete revisions. */
-interface Held {
-  watches: number;
-  changes: number;
-}
 
 /** The id of responses that concern no single watch. */
 const noWatch = -1;
@@ -76,11 +67,11 @@ interface Watch {
 
 /** The methods by their names. */
 export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
-  const held: Held = { watches: 0, changes: 0 };
+  const collectors = new Set<WatchCall>();
   return {
     watch: {
       rule: 'itself',
-      open: (call) => new WatchCall(context, call, held),
+      open: (call) => new WatchCall(context, call, collectors),
     },
   };
 }
@@ -88,7 +79,8 @@ export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
 class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #context: EtcdContext;
   readonly #call: Call<WatchResponse>;
-  readonly #held: Held;
+  /** The calls of this server that collect a large revision. */
+  readonly #collectors: Set<WatchCall>;
   readonly #responses: WatchResponses;
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
@@ -101,10 +93,10 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #looksAgain = false;
   #progressTimer: Timer | null = null;
 
-  constructor(context: EtcdContext, call: Call<WatchResponse>, held: Held) {
+  constructor(context: EtcdContext, call: Call<WatchResponse>, collectors: Set<WatchCall>) {
     this.#context = context;
     this.#call = call;
-    this.#held = held;
+    this.#collectors = collectors;
     this.#responses = new WatchResponses(call, context.clock);
     this.#watches = context.replica.watches({
       mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport()),
@@ -135,13 +127,9 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #forget(id: number): boolean {
     const watch = this.#byId.get(id);
     if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return false;
-    this.#held.watches -= watch?.cost ?? watchCost;
+    this.#call.account?.keep(-(watch?.cost ?? watchCost));
     this.#collected(id);
     return true;
-  }
-
-  get #memoryMax(): number {
-    return this.#context.options.watchMemoryMax ?? watchMemoryDefault;
   }
 
   #checkAll(): void {
@@ -162,7 +150,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   #mayReport(): boolean {
-    return this.#call.queuedBytes < (this.#context.options.watchBytesMax ?? watchBytesDefault);
+    return !isFull(this.#call, this.#context.options.watchBytesMax ?? watchBytesDefault);
   }
 
   #changed(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
@@ -173,8 +161,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const known = watch.changes.length;
     addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
     // Go's client joins fragments even if it has not asked for them.
-    const isTooLarge =
-      (this.#collecting?.bytes ?? 0) > responseLimits(this.#context.options).atOnce;
+    const isTooLarge = (this.#collecting?.bytes ?? 0) > this.#context.options.responseBytesMax;
     watch.isSplit = more && (watch.isSplit || watch.request.fragment || isTooLarge);
     if (more && !watch.isSplit) return this.#collect(id, rows, watch.changes.length - known);
     this.#collected(id);
@@ -194,24 +181,28 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), events * eventCost);
     this.#collecting ??= { id, bytes: 0 };
     this.#collecting.bytes += bytes;
-    this.#held.changes += bytes;
-    if (this.#held.changes <= Math.max(this.#memoryMax, this.#collecting.bytes)) return;
-    this.#sendAway(etcdErrors.tooManyEvents);
+    const { account } = this.#call;
+    const fits = this.#collectors.add(this).size === 1 || account?.mayExceed(bytes) !== false;
+    account?.hold(bytes);
+    if (!fits) this.#sendAway(etcdErrors.tooManyEvents);
   }
 
   /** If this watch has collected a revision, the others go on. */
   #collected(id: number): void {
     if (this.#collecting?.id !== id) return;
-    this.#held.changes -= this.#collecting.bytes;
+    this.#call.account?.hold(-this.#collecting.bytes);
+    this.#collectors.delete(this);
     this.#collecting = null;
     this.#watches.drained();
   }
 
   /** The changes that the watch needs were compacted. */
   #lost(id: number, error: ErrorInfo): void {
-    this.#forget(id);
+    const cost = this.#byId.get(id)?.cost ?? watchCost;
+    this.#call.account?.keep(watchCost - cost);
+    this.#byId.delete(id);
+    this.#collected(id);
     this.#lostIds.add(id);
-    this.#held.watches += watchCost;
     // Without a revision, because nothing was sent up to one.
     const header = this.#context.header(0);
     const compact_revision = error.expected ?? 0;
@@ -248,7 +239,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       return;
     }
     const cost = watchCost + 2 * (request.key.length + request.range_end.length);
-    if (this.#held.watches + cost > this.#memoryMax) {
+    if (this.#call.account?.mayKeep(cost) === false) {
       refuse('quorate: this server has too many watches: cancel some, or use another server');
       return;
     }
@@ -283,7 +274,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (error !== null) return this.#sendAway();
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
     const { fragment, progress_notify } = request;
-    this.#held.watches += cost;
+    this.#call.account?.keep(cost);
     this.#byId.set(id, {
       request: { fragment, progress_notify },
       startRevision: counter(request.start_revision),

@@ -8,7 +8,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { KeyOp, KeyResult, RangeOp } from '../../machine/commands/key-commands.js';
-import { type EtcdContext, responseLimits } from './etcd-context.js';
+import type { EtcdContext } from './etcd-context.js';
 
 /** Most keys that are read again for one response. It is encoded in one turn of
  * the event loop, which must be shorter than an election timeout. */
@@ -54,7 +54,7 @@ export function withWholeRanges<Result extends KeyResult>(
     found.kind === 'txn'
       ? { ...found, results: found.results.map(completed) }
       : (whole.get(found) ?? found);
-  const left = { keysMax, bytesMax: responseLimits(options).atOnce };
+  const left = { keysMax, bytesMax: options.responseBytesMax };
   const oldest = Math.min(...cut.map(({ range }) => range.revision || before));
   const release = replica.state?.keyChanges.hold(oldest);
   const finish = (): void => {

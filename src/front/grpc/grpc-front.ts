@@ -9,28 +9,35 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { gunzipSync } from 'node:zlib';
+import type { Account, ClientMemory } from '../../base/client-memory.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { MethodName } from '../../base/tracer.js';
 import type { Usage } from '../../base/usage.js';
-import { GrpcCalls, type GrpcOptions, isGrpc, rejectCall } from '../../grpc/grpc-calls.js';
+import { GrpcCalls, type GrpcOptions } from '../../grpc/grpc-calls.js';
+import type { Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
 import type { ClientPath, Method } from '../../grpc/methods.js';
-import { Http2Connection, type Http2Owner, preface } from '../../http2/http2-connection.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Audit } from '../base/audit.js';
 import type { HostRules } from '../base/foreign-page.js';
 import type { Front } from '../base/front.js';
-import { Gate } from '../base/gate.js';
+import { Gate, Pass } from '../base/gate.js';
 import { LocalState } from '../base/local-state.js';
 import type { LoginOptions } from '../base/logins.js';
 import { ServerSession } from '../base/server-session.js';
 import type { Api, Backend } from './api.js';
-import { Http1Bridge } from './http1-bridge.js';
+import { admit, type Exchange } from './http-exchange.js';
+import { Http2Session } from './http2-session.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
 
-/** How often connections check their timeouts, milliseconds. */
+/** How often calls check their timeouts, and how often connections look for floods,
+ * milliseconds. */
 const tickMillis = 100;
+const checkMillis = 500;
+
+/** After this silence, TCP finds out whether the client is still there, milliseconds. */
+const keepAliveMillis = 60_000;
 
 /** A new or JSON connection is closed after this time without data, milliseconds. */
 const silentMillisMax = 30_000;
@@ -38,17 +45,8 @@ const silentMillisMax = 30_000;
 /** A client that is not served has this long to ask and to read why, milliseconds. */
 const rejectedMillisMax = 2000;
 
-/** While more bytes wait for a client, we do not read from it. */
-const unreadBytesMax = 1024 * 1024;
-
-/** After a read with more new calls, a connection waits for the next turn. */
-const callsPerReadMax = 512;
-
-/** The memory for open requests of HTTP/2, and again for unfinished bodies of JSON, bytes. */
-const heldBytesDefault = 256 * 1024 * 1024;
-
-/** A call with less memory has received little more than its headers, bytes. */
-const smallCallBytes = 4096;
+/** The most that Node reads from a socket at once, bytes. */
+const socketReadBytes = 64 * 1024;
 
 /** Largest message, bytes: etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
 const messageBytesDefault = 2 * 1024 * 1024;
@@ -61,6 +59,7 @@ export interface GrpcFrontDeps extends HostRules {
   /** Creates the APIs for a replica. */
   readonly apis: (backend: Backend) => readonly Api[];
   readonly logins: LoginOptions;
+  readonly memory: ClientMemory;
   /** @default there is no audit log */
   readonly audit?: Audit | undefined;
   /** @default calls are not counted */
@@ -73,8 +72,6 @@ export interface GrpcFrontDeps extends HostRules {
   ) => boolean;
   /** etcd's limit for requests, if it raises that for messages. @default etcd's */
   readonly requestBytesMax?: number;
-  /** @default `heldBytesDefault` */
-  readonly heldBytesMax?: number;
 }
 
 /** The replica in use, and the APIs that use it. */
@@ -84,57 +81,57 @@ interface Served extends Backend {
   readonly methods: ReadonlyMap<string, Method>;
 }
 
+/** A connection of HTTP/2, as the front sees it. */
+export interface Http2Connection {
+  /** Called regularly. */
+  check?(nowMillis: number): void;
+  /** Sends GOAWAY, and closes it after what is queued. */
+  leave(): void;
+  destroy(): void;
+}
+
+/** Serves the calls of such a connection. */
+export interface CallServer {
+  readonly account: Account;
+  open(stream: Http2Stream): StreamListener;
+  /** Call it when the connection has closed. */
+  closed(): void;
+}
+
 /** The front end for gRPC and JSON. */
 export class GrpcFront implements Front {
   readonly #deps: GrpcFrontDeps;
   readonly #options: GrpcOptions;
-  readonly #connections = new Set<GrpcConnection>();
-  /** Those with open calls, or with new bytes. The others need no tick. */
-  readonly #active = new Set<GrpcConnection>();
-  /** The sum of all ticks, milliseconds. */
-  #nowMillis = 0;
+  readonly #gateway: JsonGatewayDeps;
+  readonly #connections = new Map<Http2Connection, GrpcCalls>();
+  /** Those with calls that have a time limit. Idle ones cost nothing at a tick. */
+  readonly #timed = new Set<GrpcCalls>();
+  #checkedAt = 0;
   readonly #http: Server;
   /** The HTTP/1.1 connections. */
-  readonly #sockets = new Map<Socket, ClientPath>();
+  readonly #sockets = new Map<Socket, Pick<Exchange, 'client' | 'account'>>();
   #served: Served | null = null;
   #timer: Timer | null = null;
-  /** The memory of open requests: as at the last tick, and what has come since. */
-  readonly #memory: { used: number; readonly limit: number; overflows: number };
 
   constructor(deps: GrpcFrontDeps) {
     this.#deps = deps;
-    this.#memory = { used: 0, limit: deps.heldBytesMax ?? heldBytesDefault, overflows: 0 };
     const methodAt = (path: string): Method | undefined => this.#served?.methods.get(path);
     const raised = (deps.requestBytesMax ?? 0) + additionalBytes;
     const messageBytesMax = Math.max(messageBytesDefault, raised);
     const leaderlessMillis = (): number | null =>
       this.#served?.replica.leaderless()?.millis ?? null;
     this.#options = { methodAt, leaderlessMillis, messageBytesMax, gunzip };
-    const gateway: JsonGatewayDeps = {
+    this.#gateway = {
       apis: () => this.apis,
       methodAt,
       bodyBytesMax: 2 * messageBytesMax,
-      bodies: { bytesLeft: this.#memory.limit },
       hostNames: deps.hostNames,
       hostWhitelist: deps.hostWhitelist ?? [],
     };
     this.#http = createServer((request, response) => {
-      const client = this.#sockets.get(request.socket);
-      if (client?.rejection !== undefined) {
-        const headers = { 'content-type': 'text/plain; charset=utf-8', connection: 'close' };
-        return void response.writeHead(403, headers).end(`${client.rejection}\n`);
-      }
-      if (client === undefined || deps.pages?.(request, response, client)) return;
-      answerJson({ request, response, client }, gateway).catch((error: Error) => {
-        // A client may leave before it has sent its whole request.
-        if (request.complete) {
-          deps.log.error(
-            { error: error.stack ?? error.message },
-            'a request could not be answered',
-          );
-        }
-        response.destroy();
-      });
+      const connection = this.#sockets.get(request.socket);
+      const readAheadBytes = request.method === 'POST' ? socketReadBytes : 0;
+      if (connection) this.#answer({ request, response, ...connection }, readAheadBytes);
     });
   }
 
@@ -181,15 +178,17 @@ export class GrpcFront implements Front {
     this.#served = null;
     this.#timer?.cancel();
     this.#timer = null;
-    for (const connection of this.#connections) connection.leave();
+    for (const [connection, calls] of this.#connections) {
+      calls.leave();
+      connection.leave();
+    }
     this.#connections.clear();
-    this.#active.clear();
+    this.#timed.clear();
     for (const socket of this.#sockets.keys()) socket.destroy();
   }
 
   usages(): readonly Usage[] {
-    const ofApis = this.apis.flatMap((api) => api.usages?.() ?? []);
-    return [{ name: 'grpc-requests', unit: 'bytes', ...this.#memory }, ...ofApis];
+    return [this.#deps.memory.usage(), ...this.apis.flatMap((api) => api.usages?.() ?? [])];
   }
 
   /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
@@ -201,92 +200,109 @@ export class GrpcFront implements Front {
     socket.once('close', () => late.cancel());
     socket.once('data', (first) => {
       if (isServed) late.cancel();
+      socket.pause();
+      socket.unshift(first);
       if (this.#served === null) socket.destroy();
-      else if (preface.startsWith(String(first.subarray(0, 4))))
-        this.#acceptHttp2(socket, client, first);
-      else this.#acceptHttp1(socket, client, first);
+      else if ('PRI '.startsWith(String(first.subarray(0, 4)))) this.#acceptHttp2(socket, client);
+      else this.#acceptHttp1(socket, client);
     });
     socket.resume();
   }
 
-  #acceptHttp1(socket: Socket, client: ClientPath, first: Uint8Array): void {
-    socket.pause();
-    socket.unshift(first);
-    this.#serveHttp1(socket, client);
+  /** Serves gRPC on a connection of any implementation of HTTP/2. */
+  acceptCalls(connection: Http2Connection, client: ClientPath): CallServer {
+    const account = this.#deps.memory.open(() => connection.destroy());
+    const calls = new GrpcCalls(this.#options, client, account);
+    this.#connections.set(connection, calls);
+    this.#tickLater();
+    return {
+      account,
+      open: (stream) => {
+        const listener = calls.open(stream);
+        if (calls.needsTicks) this.#timed.add(calls);
+        return listener;
+      },
+      closed: () => {
+        this.#connections.delete(connection);
+        calls.leave();
+        account.close();
+      },
+    };
+  }
+
+  #acceptHttp1(socket: Socket, client: ClientPath): void {
+    const account = this.#deps.memory.open(() => socket.destroy());
+    this.#sockets.set(socket, { client, account });
+    // Each open request listens for its end.
+    socket.setMaxListeners(0);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      account.close();
+    });
+    this.#http.emit('connection', socket);
     // Otherwise Node's parser reads by itself, and floods of tiny reads are not seen.
     socket.on('data', () => undefined);
     socket.setTimeout(silentMillisMax);
     socket.resume();
   }
 
-  #serveHttp1(socket: Socket, client: ClientPath): void {
-    this.#sockets.set(socket, client);
-    // Each open request listens for its end.
-    socket.setMaxListeners(0);
-    socket.once('close', () => this.#sockets.delete(socket));
-    this.#http.emit('connection', socket);
+  #acceptHttp2(socket: Socket, client: ClientPath): void {
+    const { clock, log } = this.#deps;
+    const session: Http2Session = new Http2Session(socket, {
+      clock,
+      log,
+      call: (stream) => server.open(stream),
+      request: (request, response) => {
+        const exchange = { request, response, client, account: server.account } as unknown;
+        this.#answer(
+          exchange as Exchange,
+          request.stream.endAfterHeaders ? 0 : session.windowBytes,
+        );
+      },
+    });
+    const server: CallServer = this.acceptCalls(session, client);
+    socket.setKeepAlive(true, keepAliveMillis);
+    socket.once('close', () => session.guard(server.closed));
   }
 
-  #acceptHttp2(socket: Socket, client: ClientPath, first: Uint8Array): void {
-    const calls = new GrpcCalls(this.#options, client);
-    const { host, rejection } = client;
-    const serve = (inner: Socket): void => this.#serveHttp1(inner, client);
-    const bridge = new Http1Bridge({ clock: this.#deps.clock, host, serve });
-    const request: Http2Owner['request'] = (stream, headers, isLast) => {
-      if (!isGrpc(headers)) return bridge.open(stream, headers, isLast);
-      if (rejection !== undefined) return rejectCall(stream, rejection);
-      return calls.open(stream, headers, isLast);
-    };
-    const connection = new GrpcConnection(socket, this.#deps, calls, request);
-    this.#connections.add(connection);
-    socket.once('close', () => this.#connections.delete(connection));
-    const receive = (bytes: Uint8Array): void => {
-      if (connection.isIdle) {
-        connection.advance(this.#nowMillis);
-        this.#active.add(connection);
-      }
-      const before = connection.heldBytes;
-      connection.receive(bytes);
-      this.#memory.used += connection.heldBytes - before;
-      if (this.#memory.used > this.#memory.limit) this.#freeMemory();
-    };
-    socket.on('data', receive);
-    receive(first);
-    this.#tick();
-  }
-
-  #tick(): void {
-    if (this.#timer !== null || this.#connections.size === 0) return;
-    this.#timer = this.#deps.clock.after(tickMillis, () => {
-      this.#timer = null;
-      this.#memory.used = 0;
-      this.#nowMillis += tickMillis;
-      for (const connection of this.#active) {
-        connection.advance(this.#nowMillis);
-        if (connection.isIdle) this.#active.delete(connection);
-        this.#memory.used += connection.heldBytes;
-      }
-      this.#tick();
+  /** Answers a request that is not gRPC. See `admit`. */
+  #answer(exchange: Exchange, readAheadBytes: number): void {
+    const { request, response, client, account } = exchange;
+    const { log, pages } = this.#deps;
+    const { gate } = this;
+    if (gate === null) return void response.destroy();
+    const sender = { client, token: request.headers.authorization };
+    if (!account.isAuthenticated && new Pass(gate, 'quorate.v1', sender).isLoggedIn) {
+      account.authenticate();
+    }
+    admit(exchange, readAheadBytes, () => {
+      if (pages?.(request, response, client)) return;
+      answerJson(exchange, this.#gateway).catch((error: Error) => {
+        // A client may leave before it has sent its whole request.
+        if (!request.socket.destroyed) {
+          log.error({ error: error.stack ?? error.message }, 'a request could not be answered');
+        }
+        response.destroy();
+      });
     });
   }
 
-  /** Closes the connections that hold the most, and those that hold nearly as much in small
-   * calls. Otherwise each of an attacker's other connections would fill the memory again, and small
-   * calls take much time to fill it. */
-  #freeMemory(): void {
-    const memory = this.#memory;
-    // Calls may have ended since the last tick.
-    memory.used = [...this.#active].reduce((sum, { heldBytes }) => sum + heldBytes, 0);
-    if (memory.used <= memory.limit) return;
-    const sorted = [...this.#active].sort((a, b) => b.heldBytes - a.heldBytes);
-    const manyBytes = (sorted[0]?.heldBytes ?? 0) / 2;
-    for (const connection of sorted) {
-      const isAlike = connection.heldBytes >= manyBytes && connection.hasSmallCalls;
-      if (memory.used <= memory.limit && !isAlike) continue;
-      memory.used -= connection.heldBytes;
-      memory.overflows += 1;
-      connection.cut();
-    }
+  #tickLater(): void {
+    const { clock } = this.#deps;
+    if (this.#timer !== null || this.#connections.size === 0) return;
+    this.#timer = clock.after(tickMillis, () => {
+      this.#timer = null;
+      for (const calls of this.#timed) {
+        calls.tick(tickMillis);
+        if (!calls.needsTicks) this.#timed.delete(calls);
+      }
+      const now = clock.monotonicMillis();
+      if (now - this.#checkedAt >= checkMillis) {
+        this.#checkedAt = now;
+        for (const connection of this.#connections.keys()) connection.check?.(now);
+      }
+      this.#tickLater();
+    });
   }
 }
 
@@ -301,112 +317,4 @@ function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {
   } catch {
     return null;
   }
-}
-
-class GrpcConnection {
-  readonly #socket: Socket;
-  readonly #log: Log;
-  readonly #clock: Clock;
-  readonly #http2: Http2Connection;
-  readonly #calls: GrpcCalls;
-  #willFlush = false;
-  #nowMillis = 0;
-
-  constructor(
-    socket: Socket,
-    { clock, log }: GrpcFrontDeps,
-    calls: GrpcCalls,
-    request: Http2Owner['request'],
-  ) {
-    this.#socket = socket;
-    this.#log = log;
-    this.#clock = clock;
-    this.#calls = calls;
-    this.#http2 = new Http2Connection({
-      request,
-      hasOutput: () => {
-        if (this.#willFlush) return;
-        this.#willFlush = true;
-        clock.afterTurn(this.#flush);
-      },
-    });
-    socket.setNoDelay(true);
-    socket.on('drain', this.#flush);
-    socket.on('error', () => undefined);
-    socket.on('close', () => this.#http2.closed());
-  }
-
-  /** An error in our code ends only the connection, not the server. */
-  receive(bytes: Uint8Array): void {
-    try {
-      const { streamCount, heldBytes } = this.#http2;
-      this.#http2.receive(bytes);
-      if (this.#http2.wasFlooded) {
-        // Its client may not read the reason, and would then go on sending.
-        this.#flush();
-        this.cut(heldBytes);
-      } else if (this.#http2.streamCount - streamCount > callsPerReadMax) this.#yield();
-    } catch (error) {
-      this.#log.error({ error: (error as Error).stack }, 'a request could not be answered');
-      this.#socket.destroy();
-    }
-  }
-
-  get isIdle(): boolean {
-    return this.#http2.streamCount === 0;
-  }
-
-  advance(nowMillis: number): void {
-    const elapsedMillis = nowMillis - this.#nowMillis;
-    if (elapsedMillis === 0) return;
-    this.#nowMillis = nowMillis;
-    this.#http2.tick(elapsedMillis);
-    this.#calls.tick(elapsedMillis);
-  }
-
-  get heldBytes(): number {
-    return this.#http2.heldBytes;
-  }
-
-  get hasSmallCalls(): boolean {
-    return this.heldBytes < smallCallBytes * this.#http2.streamCount;
-  }
-
-  /** Ends it at once, as a flood. */
-  cut(heldBytes = this.heldBytes): void {
-    this.#http2.closed();
-    this.#socket.emit('flood', heldBytes);
-    this.#socket.destroy();
-  }
-
-  leave(): void {
-    this.#http2.leave();
-    this.#http2.closed();
-    this.#flush();
-  }
-
-  /** Lets other connections go first. Node would read up to 2 MiB in one turn. */
-  #yield(): void {
-    this.#socket.pause();
-    this.#clock.afterTurn(() => {
-      if (this.#socket.writableLength <= unreadBytesMax) this.#socket.resume();
-      else this.#socket.once('drain', () => this.#socket.resume());
-    });
-  }
-
-  readonly #flush = (): void => {
-    this.#willFlush = false;
-    const socket = this.#socket;
-    if (socket.destroyed || !socket.writable) return;
-    const chunks = this.#http2.takeOutput(socket.writableLength);
-    socket.cork();
-    for (const chunk of chunks) socket.write(chunk);
-    socket.uncork();
-    if (this.#http2.isOver) socket.destroySoon();
-    else if (socket.writableLength > unreadBytesMax && !socket.isPaused()) {
-      // Headers have no flow control: a client that reads nothing may also ask nothing more.
-      socket.pause();
-      socket.once('drain', () => socket.resume());
-    }
-  };
 }

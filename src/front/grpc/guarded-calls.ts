@@ -8,15 +8,18 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { Account } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type {
   Call,
   ClientPath,
+  LoginCheck,
   MessageReceiver,
   Method,
   MethodDefinition,
   ReplyPart,
+  Sender,
   Service,
   ServiceDefinition,
 } from '../../grpc/methods.js';
@@ -112,6 +115,7 @@ function methodOf(
     request: requestType,
     response: responseType,
     malformed: guard.malformed,
+    login: loginCheckOf(guard, name),
   };
   const plain =
     'open' in method || !responseStream ? method : { ...method, sendsMany: true as const };
@@ -124,6 +128,22 @@ function methodOf(
   const handle = (request: never, call: Call<never>): void =>
     new GuardedCall(guard, check, call).handle(request, plain.handle, isLong);
   return { ...plain, handle };
+}
+
+/** Only those who have logged in may send large messages, whatever the rule of the method is. */
+function loginCheckOf({ gate, protocol, errorOf }: Guard, name: string): LoginCheck {
+  const passFor = (sender: Sender, receiver?: MessageReceiver<never>): Pass =>
+    (receiver?.pass as Pass | undefined) ?? new Pass(gate, protocol, sender);
+  return {
+    isValid: (sender, receiver) => passFor(sender, receiver).isLoggedIn,
+    check: (sender, receiver, answer) => {
+      gate.catchUp((error) => {
+        const pass = passFor(sender, receiver);
+        const denial = error ?? pass.denial(() => []);
+        answer(denial && errorOf(gate.decide(pass, name, denial) ?? denial));
+      });
+    },
+  };
 }
 
 /** The session for the writes of a call. Do not keep it. */
@@ -238,7 +258,7 @@ class GuardedCall implements Call<never> {
     let hasEnded = false;
     return {
       message: (request) => {
-        // The machine checks the later writes, and answers them in their order.
+        // The method checks the later writes, so that it can answer them in their order.
         if (this.#hasWritten) return this.#begin(null, () => receiver.message(request));
         let isPaused = false;
         this.#isWaiting = true;
@@ -261,6 +281,7 @@ class GuardedCall implements Call<never> {
 
   session(): Writer {
     this.#hasWritten = true;
+    this.wrote();
     return this.#guard.gate.writerOf(this.pass);
   }
 
@@ -372,6 +393,18 @@ class GuardedCall implements Call<never> {
 
   get queuedBytes(): number {
     return this.#call.queuedBytes;
+  }
+
+  get account(): Account | undefined {
+    return this.#call.account;
+  }
+
+  wrote(): void {
+    this.#call.wrote?.();
+  }
+
+  mustWait(): boolean {
+    return this.#call.mustWait?.() === true;
   }
 
   onDrained(then: () => void): void {

@@ -1,22 +1,28 @@
 /**
- * Serves gRPC methods as JSON over HTTP/1.1, like etcd's gateway: each method is a POST to a path
+ * Serves gRPC methods as JSON over HTTP, like etcd's gateway: each method is a POST to a path
  * of its own, such as `/v3/kv/range`. The body of a stream may have several requests. Its responses
  * are lines of `{"result":…}`. With `?text` after the path, bytes are UTF-8 text instead of base64.
  */
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import { descriptors } from '../../grpc/descriptors.js';
 import { errorName, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import type { Call, ClientPath, Method, ReplyPart } from '../../grpc/methods.js';
+import {
+  type Call,
+  type ClientPath,
+  checkLogin,
+  type Method,
+  type ReplyPart,
+} from '../../grpc/methods.js';
 import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
+import { ReplyRoom } from '../../grpc/reply-room.js';
 import { type HostRules, validateHost } from '../base/foreign-page.js';
 import type { Api } from './api.js';
+import { type Exchange, whenOver } from './http-exchange.js';
 import { bytesOf, type JsonStyle, jsonOf, jsonValues } from './json-messages.js';
-
-/** A body up to this size is read even if others have used up the memory, bytes. */
-const smallBodyBytes = 16 * 1024;
 
 const jsonType = { 'content-type': 'application/json' };
 
@@ -47,15 +53,6 @@ export interface JsonGatewayDeps extends HostRules {
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest body of a request, bytes. */
   readonly bodyBytesMax: number;
-  /** The memory that is left for all bodies that are not complete yet. */
-  readonly bodies: { bytesLeft: number };
-}
-
-/** A request, its response and its client. */
-interface Exchange {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-  readonly client: ClientPath;
 }
 
 /** Answers one request. */
@@ -87,9 +84,13 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
     sendError(response, { code: statusCode.unimplemented, message: 'Method Not Allowed' });
     return;
   }
-  const body = await bodyOf(request, deps);
+  const room = new ReplyRoom(exchange.account, (error) => call.fail(error));
+  whenOver(exchange, () => room.close());
+  const body = await bodyOf(exchange, method, deps.bodyBytesMax, room);
   if (typeof body !== 'string') {
-    sendError(response, { code: statusCode.resourceExhausted, message: body.fault });
+    sendError(response, body);
+    // The rest is dropped, so that the connection can take the next request.
+    request.resume();
     return;
   }
   // The answer may take long, and a stream may be silent. Afterwards the server sets its time limit
@@ -98,7 +99,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   const bytesAs = query.has('text') ? 'utf8' : 'base64';
   const style = { bytesAs, isStrict: api.isStrict } as const;
   const { input, output } = descriptorOf(name);
-  const call = new JsonCall(exchange, method, output, style);
+  const call: JsonCall = new JsonCall({ ...exchange, room }, method, output, style);
   try {
     const requests = jsonValues(body || '{}').map((json) =>
       decodeRequest(method.request, bytesOf(input, json, style)),
@@ -122,38 +123,51 @@ function descriptorOf(name: string): DescMethod {
 function serve(method: Method, requests: readonly never[], call: JsonCall): void {
   if ('handle' in method) {
     if (requests.length > 1) throw new ProtobufError('this call has only one request');
-    method.handle(requests[0] as never, call);
+    call.room.repeat = () => method.handle(requests[0] as never, call);
+    call.room.repeat();
     return;
   }
   const receiver = method.open(call);
   call.onCancelled(() => receiver.cancelled());
+  call.room.close();
   call.deliver([
     ...requests.map((request) => () => receiver.message(request)),
     () => receiver.ended(),
   ]);
 }
 
+/** Reads a body. A large one needs a login, and waits for its memory. */
 async function bodyOf(
-  request: IncomingMessage,
-  { bodyBytesMax, bodies }: JsonGatewayDeps,
-): Promise<string | { readonly fault: string }> {
-  const parts: Buffer[] = [];
+  exchange: Exchange,
+  method: Method,
+  bytesMax: number,
+  room: ReplyRoom,
+): Promise<string | GrpcError> {
+  const { request, client, account } = exchange;
+  const sender = { client, token: request.headers.authorization };
+  const announced = Math.min(Number(request.headers['content-length'] ?? bytesMax), bytesMax);
+  let body = Buffer.allocUnsafe(Math.min(announced, smallMessageBytes));
   let length = 0;
-  try {
-    for await (const part of request as AsyncIterable<Buffer>) {
-      length += part.length;
-      bodies.bytesLeft -= part.length;
-      if (length > bodyBytesMax)
-        return { fault: `the request has more than ${bodyBytesMax} bytes` };
-      if (length > smallBodyBytes && bodies.bytesLeft < 0) {
-        return { fault: 'too many large requests are arriving: try again' };
-      }
-      parts.push(part);
+  // The client should get the error, so the request outlasts the loop.
+  for await (const part of request.iterator({ destroyOnReturn: false })) {
+    if (length + part.length > bytesMax) {
+      const message = `the request has more than ${bytesMax} bytes`;
+      return { code: statusCode.resourceExhausted, message };
     }
-  } finally {
-    bodies.bytesLeft += length;
+    if (length + part.length > body.length) {
+      const error = await new Promise<GrpcError | null>((answer) => {
+        if (method.login?.isValid(sender)) answer(null);
+        else checkLogin(method, sender, undefined, answer);
+      });
+      if (error !== null) return error;
+      account.authenticate();
+      await new Promise<void>((reserved) => room.reserve(announced, reserved));
+      body = Buffer.concat([body], announced);
+    }
+    length += part.copy(body, length);
+    account.progress(part.length);
   }
-  return Buffer.concat(parts).toString();
+  return body.toString('utf8', 0, length);
 }
 
 function send(response: ServerResponse, status: number, value: string | object): void {
@@ -178,26 +192,34 @@ function errorJson({ code, message, details }: GrpcError): object {
 class JsonCall implements Call<never> {
   readonly client: ClientPath;
   readonly token: string | undefined;
+  readonly account: Account;
+  readonly room: ReplyRoom;
   readonly #response: ServerResponse;
   readonly #method: Method;
   readonly #output: DescMessage;
   readonly #style: JsonStyle;
   #left: () => void = () => undefined;
+  #drained: () => void = () => undefined;
   readonly #socket: Socket;
   /** What a reply in parts lacks to be complete. */
   #closing: '' | '}\n' | ']}\n' = '';
   /** See `deliver`. The next one is the last. */
   #steps: (() => void)[] = [];
   #isPaused = false;
+  /** See `#waitsForTurn`. */
+  #onTurn: () => void = () => undefined;
   /** Counts the end of the call; null: that is done. */
   #counted: ((code: number) => void) | null;
 
   constructor(
-    { request, response, client }: Exchange,
+    exchange: Exchange & { readonly room: ReplyRoom },
     method: Method,
     output: DescMessage,
     style: JsonStyle,
   ) {
+    const { request, response, client, account } = exchange;
+    this.account = account;
+    this.room = exchange.room;
     this.client = client;
     this.token = request.headers.authorization;
     this.#response = response;
@@ -209,14 +231,13 @@ class JsonCall implements Call<never> {
       this.#counted = null;
       method.meter?.end(begun, errorName(code));
     };
-    // A response that waits behind another one on its connection gets no event when that closes.
-    const { socket } = request;
-    const closed = (): void => {
+    this.#socket = request.socket;
+    response.on('drain', () => this.#drained());
+    response.once('socket', () => process.nextTick(() => this.isOver || this.#onTurn()));
+    whenOver(exchange, () => {
       this.#counted?.(statusCode.cancelled);
       if (!response.writableEnded) this.#left();
-    };
-    this.#socket = socket.once('close', closed);
-    response.once('finish', () => socket.off('close', closed));
+    });
   }
 
   get isOver(): boolean {
@@ -228,7 +249,15 @@ class JsonCall implements Call<never> {
   }
 
   onDrained(then: () => void): void {
-    this.#response.on('drain', then);
+    this.#drained = then;
+  }
+
+  mustWait(): boolean {
+    return this.#waitsForTurn(this.#drained) || this.room.mustWait(this.#drained);
+  }
+
+  wrote(): void {
+    this.room.repeat = null;
   }
 
   onCancelled(then: () => void): void {
@@ -272,7 +301,9 @@ class JsonCall implements Call<never> {
   beginReply(message: never): void {
     const text = this.#text(message);
     if (text === null) return;
-    this.#response.writeHead(200, jsonType).write(text.slice(0, -1));
+    this.room.close();
+    this.#response.writeHead(200, jsonType);
+    this.#response.write(text.slice(0, -1));
     this.#closing = '}\n';
   }
 
@@ -284,7 +315,8 @@ class JsonCall implements Call<never> {
   }
 
   reply(message: never): void {
-    const text = this.#text(message);
+    // The conversion takes long, so the length is estimated before it: as that of base64.
+    const text = this.#text(message, (bytes) => this.#admits(Math.ceil((bytes * 4) / 3)));
     if (text === null) return;
     const body = Buffer.from(`${text}\n`);
     this.#response.writeHead(200, { ...jsonType, 'content-length': body.length });
@@ -300,11 +332,25 @@ class JsonCall implements Call<never> {
     else this.#response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
   }
 
-  /** A message as JSON; null: the call is over. */
-  #text(message: never): string | null {
+  #admits(bytes: number): boolean {
+    const { room } = this;
+    const canWait = bytes > smallMessageBytes && room.repeat !== null;
+    return !(canWait && this.#waitsForTurn(() => room.retry())) && room.admits(bytes);
+  }
+
+  /** Whether it is behind another response of HTTP/1.1, whose memory it must not take. If so,
+   * `then` is called when it is the first. */
+  #waitsForTurn(then: () => void): boolean {
+    this.#onTurn = then;
+    return this.#response.socket === null;
+  }
+
+  /** A message as JSON; null: the call is over, or its encoded length is not admitted. */
+  #text(message: never, admits?: (bytes: number) => boolean): string | null {
     if (this.isOver) return null;
     try {
       const bytes = encode(this.#method.response, message);
+      if (admits?.(bytes.length) === false) return null;
       return JSON.stringify(jsonOf(this.#output, bytes, this.#style));
     } catch (error) {
       // The changes of one revision can be longer than the longest string.

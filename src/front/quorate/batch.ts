@@ -7,13 +7,20 @@
  * than the client has seen before, here or at another server.
  */
 
+import type { Account } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { loginBytesMax } from '../../base/limits.js';
 import type { RequestMeter } from '../../base/meters.js';
 import { Queue } from '../../base/queue.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import type { Call, ClientPath, MessageReceiver, UnaryMethod } from '../../grpc/methods.js';
+import {
+  type Call,
+  type ClientPath,
+  isFull,
+  type MessageReceiver,
+  type UnaryMethod,
+} from '../../grpc/methods.js';
 import {
   type Decoded,
   decodeRequest,
@@ -154,8 +161,12 @@ export class Batch
     return this.open.follows + this.open.watches > 0;
   }
 
+  get account(): Account | undefined {
+    return this.#call.account;
+  }
+
   get queuedBytes(): number {
-    return this.#call.queuedBytes;
+    return this.#isFull ? Number.POSITIVE_INFINITY : this.#call.queuedBytes;
   }
 
   message({ calls, seenIndex, login, clientId }: Decoded<v1.BatchRequest>): void {
@@ -217,8 +228,9 @@ export class Batch
     this.goAway(this.#fullness(), this.#deps.replica.otherAddresses(), true);
   }
 
-  /** For BatchedCall. @returns the length of the response */
-  respond(id: number, type: MessageType, message: object): number {
+  /** For BatchedCall. @returns the length of the response; null: there is no memory for it yet */
+  respond(call: BatchedCall, type: MessageType, message: object): number | null {
+    const { id } = call;
     const last = this.#last;
     if (last?.message === message) {
       last.otherIds.push(id);
@@ -226,6 +238,7 @@ export class Batch
     }
     const otherIds: number[] = [];
     const response = encode(type, message);
+    if (!call.admits(response.length)) return null;
     this.#add({ id, response, otherIds }, { message, otherIds });
     return response.length;
   }
@@ -262,7 +275,9 @@ export class Batch
   }
 
   get #isFull(): boolean {
-    return this.#call.queuedBytes >= queuedBytesMax;
+    const mustWait = isFull(this.#call, queuedBytesMax);
+    this.#wasFull ||= mustWait;
+    return mustWait;
   }
 
   /** From now on the client has only the permissions of this login, also if it has the secret. */
@@ -323,7 +338,7 @@ export class Batch
     if (this.#isClosed) return;
     // The last thing that it has waited for may have no result, as a login has none.
     if (this.#hasEnded) this.#flushLater();
-    this.#call.setPaused(this.#arrived.length > 0);
+    this.#call.setPaused(this.#isWaiting || this.#arrived.length > 0);
   }
 
   #begin(item: v1.BatchCall): void {
@@ -396,6 +411,7 @@ export class Batch
     };
     const { reads } = method;
     if (reads === undefined) return handle();
+    call.repeat = handle;
     this.#reads.push(() => {
       if (call.isOver) return;
       const { replica } = this.#deps;
@@ -478,7 +494,6 @@ export class Batch
   #send(message: Writable<v1.BatchResponse>): void {
     this.#sentAtMillis = this.#deps.clock.monotonicMillis();
     this.#call.send(message);
-    this.#wasFull ||= this.#isFull;
   }
 
   #drained(): void {

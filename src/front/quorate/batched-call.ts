@@ -5,11 +5,13 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Begun, RequestMeter } from '../../base/meters.js';
 import type { GrpcError } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath } from '../../grpc/methods.js';
 import type { MessageType } from '../../grpc/protobuf.js';
+import { ReplyRoom } from '../../grpc/reply-room.js';
 import type { Pass } from '../base/gate.js';
 import type { OpenWatches } from '../base/user-limits.js';
 import type { CallInBatch } from '../grpc/guarded-calls.js';
@@ -24,7 +26,8 @@ export interface BatchedCallOwner {
   readonly queuedBytes: number;
   /** Its calls that count for the limit of watches of its user. */
   readonly userWatches: { size: number };
-  respond(id: number, type: MessageType, message: object): number;
+  readonly account: Account | undefined;
+  respond(call: BatchedCall, type: MessageType, message: object): number | null;
   fail(id: number, error: ErrorInfo): void;
   callEnded(call: BatchedCall): void;
 }
@@ -57,6 +60,9 @@ export class BatchedCall implements Call<object>, CallInBatch {
   weight = 0;
   /** Tells the method that it may send again. */
   drained: () => void = nothing;
+  /** Of a read: see `ReplyRoom`. */
+  repeat: (() => void) | null = null;
+  #room: ReplyRoom | null = null;
   readonly #batch: BatchedCallOwner;
   readonly #method: BatchedCallInit['method'];
   /** Null: it is not counted, because its duration says nothing. */
@@ -114,12 +120,26 @@ export class BatchedCall implements Call<object>, CallInBatch {
     this.#left = then;
   }
 
+  wrote(): void {
+    this.repeat = null;
+  }
+
+  /** Whether a response of this length may be sent now. If not, the read is repeated later. */
+  admits(bytes: number): boolean {
+    const { account } = this.#batch;
+    if (this.repeat === null || account === undefined || bytes <= smallMessageBytes) return true;
+    this.#room ??= new ReplyRoom(account, (error) => this.fail(error));
+    this.#room.repeat = this.repeat;
+    return this.#room.admits(bytes);
+  }
+
   send(message: object): void {
-    if (!this.isOver) this.#credit -= this.#batch.respond(this.id, this.#method.response, message);
+    if (!this.isOver)
+      this.#credit -= this.#batch.respond(this, this.#method.response, message) ?? 0;
   }
 
   reply(message: object): void {
-    this.send(message);
+    if (this.isOver || this.#batch.respond(this, this.#method.response, message) === null) return;
     this.#finish(null);
   }
 
@@ -143,6 +163,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
     if (this.isOver) return false;
     this.isOver = true;
     if (this.#isWatch) this.#batch.userWatches.size -= 1;
+    this.#room?.close();
     if (this.#begun !== null) this.#method.meter.end(this.#begun, code);
     this.#batch.callEnded(this);
     return true;

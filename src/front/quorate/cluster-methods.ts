@@ -29,6 +29,7 @@ export function clusterMethods({ replica, gate }: Backend, consoleLink: ConsoleL
       assert(reply.type === type, 'a reply is of the type of its request');
       call.reply(response(reply as Parameters<typeof response>[0]));
     });
+    call.wrote?.();
     gate.operate(passOf(call), request, answer);
   };
   /** The machine does not check the permission for a change, so the server first catches up. */

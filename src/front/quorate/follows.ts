@@ -8,7 +8,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, isFull } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import type {
   Outcome,
@@ -91,7 +91,7 @@ abstract class Follow<Read, Response> {
   /** Continues to read, if there is more and it may be sent. */
   protected readonly pump = (): void => {
     if (this.call.isOver || this.isReading || !this.#hasMore) return;
-    if (this.call.queuedBytes >= queuedBytesMax || !this.#turns.take(this.pump)) return;
+    if (isFull(this.call, queuedBytesMax) || !this.#turns.take(this.pump)) return;
     this.isReading = true;
     this.#hasMore = false;
     this.read(pageRecordsMax, (outcome) => this.#read(outcome));

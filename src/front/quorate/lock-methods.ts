@@ -15,7 +15,7 @@ import { lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, isFull } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
 import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
@@ -322,7 +322,7 @@ class Observer {
     this.#keys = keys;
     this.#call = call;
     this.#watches = replica.watches({
-      mayReport: () => call.queuedBytes < queuedBytesMax,
+      mayReport: () => !isFull(call, queuedBytesMax),
       reported: (_id, { revision, rows }) => {
         const first = this.#first;
         // Changes behind the first key do not matter.

@@ -19,11 +19,12 @@ import type {
 import type { RecordsRead, StreamsListed } from '../../replica/api.js';
 import type { ReadRange } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../grpc/api.js';
-import { sessionOf } from '../grpc/guarded-calls.js';
+import { denialOf, sessionOf } from '../grpc/guarded-calls.js';
 import {
   badRequest,
   consistencyOf,
   expect,
+  failure,
   idempotent,
   type Methods,
   manyRows,
@@ -232,6 +233,8 @@ class Pipeline implements MessageReceiver<AppendRequest> {
     };
     try {
       const order = this.#orderOf(request);
+      const denial = denialOf(call, needOf(order));
+      if (denial !== null) throw failure(denial);
       sessionOf(this.#call).execute(order, (outcome) => {
         const send = orFail(call, (reply: Reply) => call.send(replyOf(reply, 'appended')));
         settle(!outcome.ok, () => send(outcome));

@@ -8,7 +8,7 @@
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, isFull } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { toRead } from '../../machine/commands/auth-commands.js';
 import type { ClientWatches, KeysRead, WatchListener } from '../../replica/api.js';
@@ -107,7 +107,8 @@ class ConnectionWatches implements WatchListener {
   }
 
   mayReport(id: number): boolean {
-    return (this.#byId.get(id)?.call.queuedBytes ?? 0) < queuedBytesMax;
+    const call = this.#byId.get(id)?.call;
+    return call === undefined || !isFull(call, queuedBytesMax);
   }
 
   reported(id: number, changes: Changes): void {

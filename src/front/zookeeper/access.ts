@@ -1,7 +1,8 @@
 /**
  * The user of one connection, while authentication is on. It is the name in the client's
  * certificate, or the last name that the client has proved by `digest` or SASL. A request needs the
- * permission of that user, and that of the ACL. The machine checks writes. Source: docs/adr/0094.
+ * permission of that user, and that of the ACL. A write is checked before it is proposed, and
+ * again by the machine. Source: docs/adr/0094.
  *
  * Invariant: a digest is accepted for ACLs with any password, but proves a user only with the
  * password of that user.
@@ -17,6 +18,7 @@ import {
   toWrite,
 } from '../../machine/commands/auth-commands.js';
 import type { ZnodeRequest } from '../../machine/commands/znode-commands.js';
+import { needOf } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import { znodeTarget } from '../base/audit.js';
 import { type Gate, Pass } from '../base/gate.js';
@@ -58,7 +60,22 @@ export class ZooKeeperAccess {
 
   /** Whether the client has proved a name, or needs none. */
   get isLoggedIn(): boolean {
-    return this.#pass.denial(() => []) === null;
+    return this.#pass.isLoggedIn;
+  }
+
+  /** The first operation of a write that the user may not do; −1: the write may be proposed. */
+  firstDenied(request: ZnodeRequest): number {
+    const { op } = request;
+    if (!this.#gate.hasUsers || op === 'auth' || op === 'close') return -1;
+    if (!this.isLoggedIn) return 0;
+    const ops = op === 'multi' ? request.ops : 'path' in request ? [request] : [];
+    return ops.findIndex((one) => this.#pass.denial(() => needOf(one)) !== null);
+  }
+
+  /** See `UserLimits.sessionDelay`. */
+  sessionDelay(bytes: number): number | null {
+    const isLimited = this.#gate.hasUsers && !this.isLoggedIn;
+    return isLimited ? this.#gate.limits.sessionDelay(this.#pass.host ?? '', bytes) : 0;
   }
 
   /** See `Gate.decide`. The permission for a node is checked when the request has its turn. */

@@ -11,9 +11,10 @@
  *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
  */
 
+import type { Account } from '../../base/client-memory.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { Begun, RequestMeter } from '../../base/meters.js';
-import { Queue } from '../../base/queue.js';
+import type { RequestMeter } from '../../base/meters.js';
 import {
   type Identity,
   type ZkError,
@@ -27,10 +28,19 @@ import { isPassword, passwordBytes, type ZnodeBook } from '../../machine/znodes/
 import { WireError } from '../../wire/bytes/wire-error.js';
 import type { Gate } from '../base/gate.js';
 import { ZooKeeperAccess } from './access.js';
+import { Admission } from './admission.js';
 import { Authentication } from './authentication.js';
 import { JuteReader, type JuteWriter, WriterFull } from './jute.js';
+import { type Open, OpenRequests } from './open-requests.js';
 import { type LongLists, Output } from './output.js';
-import { answerRead, isHeavy, isLongList, type Reader } from './reads.js';
+import {
+  answerBytes,
+  answerRead,
+  isHeavy,
+  isLongList,
+  multiReadBytesMax,
+  type Reader,
+} from './reads.js';
 import { type Renewals, type Renewed, renewed } from './renewals.js';
 import { beginReply, writeConnected, writeWritten } from './replies.js';
 import {
@@ -42,6 +52,7 @@ import {
   readRequest,
   type Write,
 } from './requests.js';
+import { Traffic } from './traffic.js';
 import type { Watches } from './watches.js';
 import type { WriteBatches } from './write-batches.js';
 import {
@@ -67,10 +78,6 @@ const requestCost = 300;
 /** The shortest `delete` in a `multi`, bytes. */
 const deleteBytes = 19;
 
-/** No more requests are read while this many are open, or this many bytes of them. */
-const openMax = 2048;
-const openBytesMax = 2 * 1024 * 1024;
-
 /** One connection, or all that have events, may block the event loop this long, milliseconds. */
 export const sliceMillis = 4;
 
@@ -80,27 +87,6 @@ const readsBetweenLooks = 64;
 const opNames = new Map<number, string>(Object.entries(opCode).map(([name, code]) => [code, name]));
 
 const refused: Read = { kind: 'known', error: zkError.noAuth };
-
-/** Counts of frames and times, of one connection or of all. */
-export class Traffic {
-  received = 0;
-  sent = 0;
-  /** Requests that had to wait for the log, and how long they took, milliseconds. */
-  timed = 0;
-  totalMillis = 0;
-  longestMillis = 0;
-  /** Of one connection: its last answered request, without pings. Null: it has had none. */
-  lastCode: number | null = null;
-  lastXid = 0;
-  lastZxid = 0;
-  /** When that request came, by the monotonic clock, and how long it took, milliseconds. */
-  lastCameAt = 0;
-  lastMillis = 0;
-
-  reset(): void {
-    Object.assign(this, new Traffic());
-  }
-}
 
 /** What the connections of one tree share. */
 export interface ConnectionHost {
@@ -121,24 +107,15 @@ export interface ConnectionHost {
   meterOf(operation: string): RequestMeter;
   /** Calls `work` after this turn of the event loop. */
   schedule(connection: Connection): void;
-  /** A connection holds this many more bytes of memory, or fewer. It may be closed for that. */
-  hold(bytes: number): void;
   /** A client was refused because it has seen this zxid, which the cluster has not reached. */
   fromElsewhere(remoteAddress: string, zxid: number): void;
   closed(connection: Connection): void;
 }
 
-/** A request that waits for the log, or for an earlier one that does. */
-interface Open {
-  readonly xid: number;
-  readonly code: number;
-  readonly request: Read | Write;
-  readonly bytes: number;
-  readonly cameAt: number;
-  readonly meter: RequestMeter;
-  readonly begun: Begun;
-  /** See `ZooKeeperAccess.audited`. */
-  readonly audited: ((result: string) => void) | undefined;
+/** A request as it was read. */
+interface Arrived extends Pick<Open, 'xid' | 'code' | 'bytes' | 'cameAt'> {
+  readonly operation: string;
+  readonly read: ReturnType<typeof readRequest>;
 }
 
 /** `ending`: no more requests are read, and it closes after the last reply. */
@@ -167,23 +144,20 @@ export class Connection implements Reader, Renewed {
   timeoutMillis = 0;
   identities: readonly Identity[];
   aliveUntil: number;
-  watchBytes = 0;
-  /** All its memory, as last reported to the host. */
-  heldBytes = 0;
+  readonly account: Account;
+  readonly #admission: Admission;
   readonly #socket: ByteSocket;
   readonly #in = new JuteReader();
-  readonly #open = new Queue<Open>();
+  readonly #open = new OpenRequests();
   readonly #authentication: Authentication;
   #phase: Phase = 'new';
   #connect: (Connect & { readonly sentAt: number }) | null = null;
-  #openBytes = 0;
-  #openWrites = 0;
   #sequence = 0;
-  /** The last open request is a read that can take long. */
+  /** The last open request is a read that can take long, or has no memory for its answer. */
   #isLastHeavy = false;
   #isPaused = false;
-  /** A password is being checked. Later requests must wait for their user. */
-  #isLoggingIn = false;
+  /** A password or a permission is being checked. Later requests must wait. */
+  #isChecking = false;
   /** Its user has sent too many requests. */
   #isDelayed = false;
 
@@ -201,12 +175,14 @@ export class Connection implements Reader, Renewed {
     this.attachment = attachment;
     this.identities = client.identities;
     this.access = new ZooKeeperAccess(host.gate, client);
+    this.account = host.deps.memory.open(() => this.close('it holds memory without progress'));
+    this.#admission = new Admission(this.account, this.access, this.#wake);
     this.#authentication = new Authentication(host.deps, this.access);
     this.establishedAt = Math.floor(host.deps.clock.wallMillis());
     this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
     socket.on('close', () => this.close('the client has left'));
     socket.on('drain', () => {
-      this.output.drained();
+      this.account.progress(this.output.drained());
       this.work();
     });
   }
@@ -223,6 +199,7 @@ export class Connection implements Reader, Renewed {
   received(bytes: Uint8Array): void {
     if (this.#phase === 'closed' || this.#phase === 'ending') return;
     this.#in.push(bytes);
+    if (!this.output.isBlocked) this.account.progress(bytes.length);
     this.work();
   }
 
@@ -250,6 +227,10 @@ export class Connection implements Reader, Renewed {
   }
 
   notify(frame: Uint8Array): void {
+    // An event cannot wait.
+    if (this.output.isBlocked && !this.account.mayExceed(frame.length)) {
+      return this.close('it does not read its events');
+    }
     try {
       this.out.raw(frame);
       this.#sent();
@@ -283,14 +264,15 @@ export class Connection implements Reader, Renewed {
       return this.close('its session has ended or moved');
     }
     try {
-      const open = this.#shift();
+      const open = this.#open.shift();
       const { xid, request, cameAt, meter, begun, audited } = open;
       audited?.(errorName(error) ?? 'ok');
       const write = request as Write;
-      this.#openWrites -= 1;
       writeWritten(this.out, write, { xid, zxid: this.host.book.zxid, error, nodes });
       this.#sent();
-      this.#answered(open, this.#time(cameAt));
+      const millis = this.host.deps.clock.monotonicMillis() - cameAt;
+      for (const traffic of [this.traffic, this.host.traffic]) traffic.time(millis);
+      this.traffic.answered(open, this.host.book.zxid, millis);
       meter.end(begun, errorName(error));
       if (write.request.op === 'auth') {
         this.identities = this.host.book.sessions.get(this.session)?.identities ?? [];
@@ -307,6 +289,8 @@ export class Connection implements Reader, Renewed {
   #readRequests(now: number): boolean {
     this.#answerOpenReads();
     for (let count = 1; this.#mayRead(); count++) {
+      this.#checkLength();
+      if (!this.#admission.mayRead(this.#in)) return false;
       if (!this.#nextFrame()) return true;
       if (this.#phase === 'new') {
         this.#begin(readConnect(this.#in), now);
@@ -314,6 +298,7 @@ export class Connection implements Reader, Renewed {
       }
       if (count === 1) this.#heard(now);
       const isLight = this.#request(now);
+      this.#account();
       if (isLight && count % readsBetweenLooks !== 0) continue;
       if (this.host.deps.clock.monotonicMillis() - now < sliceMillis) continue;
       this.host.schedule(this);
@@ -323,16 +308,19 @@ export class Connection implements Reader, Renewed {
     return this.#phase === 'connecting' && this.#in.waiting === 0;
   }
 
-  /** Moves to the next request. @returns false if it is not complete. */
-  #nextFrame(): boolean {
-    const { settings, traffic } = this.host;
+  #checkLength(): void {
+    const { settings } = this.host;
     const length = this.#in.nextLength ?? 0;
     if (length > (this.#phase === 'new' ? connectBytesMax : settings.requestBytesMax)) {
       throw new WireError(`a request of ${length} bytes`);
     }
+  }
+
+  /** Moves to the next request. @returns false if it is not complete. */
+  #nextFrame(): boolean {
     if (!this.#in.nextFrame()) return false;
     this.traffic.received += 1;
-    traffic.received += 1;
+    this.host.traffic.received += 1;
     return true;
   }
 
@@ -344,8 +332,8 @@ export class Connection implements Reader, Renewed {
   #mayRead(): boolean {
     const phase = this.#phase;
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
-    if (this.#isLoggingIn || this.#isDelayed) return false;
-    if (this.#open.length >= openMax || this.#openBytes >= openBytesMax) return false;
+    if (this.#isChecking || this.#isDelayed) return false;
+    if (this.#open.isFull) return false;
     // Many such reads between two writes would block the machine.
     if (this.#isLastHeavy && this.#open.length > 0) return false;
     return !this.output.isBusy && !this.host.batches.isBusy;
@@ -413,25 +401,50 @@ export class Connection implements Reader, Renewed {
     const read = readRequest(code, this.#in);
     const operation = opNames.get(code) ?? 'unknown';
     const request = this.access.decide(operation) === null ? this.#prepare(read) : refused;
+    const arrived = { xid, code, bytes, cameAt, operation, read };
+    if (request.kind !== 'write' || this.access.firstDenied(request.request) < 0) {
+      return this.#serve(arrived, request);
+    }
+    // The permission may be newer than the state of this server.
+    this.#isChecking = true;
+    this.host.gate.catchUp(
+      this.#checked(() => {
+        const at = this.access.firstDenied(request.request);
+        if (at >= 0) this.access.audited(operation, request.request)?.('noAuth');
+        this.#serve(arrived, at < 0 ? request : { kind: 'denied', write: request, at });
+      }),
+    );
+    return true;
+  }
+
+  /** Answers a request, or adds it to the open ones. @returns see `#request` */
+  #serve(arrived: Arrived, request: Read | Write): boolean {
+    const { xid, code, bytes, cameAt, operation, read } = arrived;
+    const { tree } = this.host.book;
     const error = request.kind === 'known' ? request.error : zkError.none;
     const isLast = error === zkError.authFailed || error === zkError.unimplemented;
     if (isLast || code === opCode.closeSession) this.#phase = 'ending';
     const meter = this.host.meterOf(operation);
     const audited =
       request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
-    const open = { xid, code, request, bytes, cameAt, meter, begun: meter.begin(), audited };
+    const begun = meter.begin();
+    const open = { xid, code, request, bytes, reservedBytes: 0, cameAt, meter, begun, audited };
     this.#delay(this.access.delay());
-    this.#isLastHeavy = request.kind !== 'write' && isHeavy(this.host.book.tree, request);
-    if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request)) {
+    this.#isLastHeavy = request.kind !== 'write' && isHeavy(tree, request);
+    if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request, 0)) {
       this.#answer(open, request);
       // In read-only mode, a proof is no write.
       if (read.kind === 'auth' && !isLast) this.#logIn(read, () => undefined);
       return request.kind === 'node' && !this.#isLastHeavy;
     }
+    if (request.kind !== 'write' && !this.#isLastHeavy) {
+      // If a write follows, its answer cannot wait for memory.
+      const wanted = answerBytes(tree, request, this.#open.writtenBytes);
+      if (this.account.hasRoom(wanted)) open.reservedBytes = wanted;
+      else this.#isLastHeavy = true;
+    }
     this.#open.push(open);
-    this.#openBytes += bytes;
     if (request.kind !== 'write') return true;
-    this.#openWrites += 1;
     this.#sequence += 1;
     if (read.kind !== 'auth' || !this.#logIn(read, () => this.#submit(request.request, bytes))) {
       this.#submit(request.request, bytes);
@@ -451,16 +464,26 @@ export class Connection implements Reader, Renewed {
 
   /** Calls `then` when the password is checked. @returns false: the proof has none to check */
   #logIn(proof: Proof, then: () => void): boolean {
-    this.#isLoggingIn = this.access.logIn(proof, (error) => {
+    this.#isChecking = this.access.logIn(proof, this.#checked(then));
+    return this.#isChecking;
+  }
+
+  /** Makes the function that ends a check. After an error, the client should try another server. */
+  #checked(then: () => void): (error: ErrorInfo | null) => void {
+    return (error) => {
       // The machine may be applying an entry now.
       this.host.deps.clock.afterTurn(() => {
-        this.#isLoggingIn = false;
+        this.#isChecking = false;
         if (error !== null) return this.close(error.message);
-        if (this.#phase !== 'closed') then();
+        if (this.host.isOutdated) return this.close(outdatedReason);
+        try {
+          if (this.#phase !== 'closed') then();
+        } catch (thrown) {
+          this.#failed(thrown);
+        }
         this.work();
       });
-    });
-    return this.#isLoggingIn;
+    };
   }
 
   /** Verifies proofs. In read-only mode it also replaces writes by their answers. */
@@ -477,7 +500,17 @@ export class Connection implements Reader, Renewed {
     return { kind: 'known', error: zkError.none, ...(token && { token }) };
   }
 
-  #submit(asked: ZnodeRequest, bytes: number): void {
+  /** Sends a write to the log. Without a login that is only one for a session, and it may wait. */
+  #submit(request: ZnodeRequest, bytes: number): void {
+    const millis = request.op === 'close' ? 0 : this.access.sessionDelay(bytes);
+    if (millis === null) return this.close('too many sessions begin without a login');
+    if (millis === 0) return this.#propose(request, bytes);
+    const checked = this.#checked(() => this.#propose(request, bytes));
+    this.#isChecking = true;
+    this.host.deps.clock.after(millis, () => checked(null));
+  }
+
+  #propose(asked: ZnodeRequest, bytes: number): void {
     const { session, attachment } = this;
     const { batches, book } = this.host;
     const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
@@ -491,17 +524,23 @@ export class Connection implements Reader, Renewed {
   /** Answers the reads before the first open write. If there is one, they cannot wait for a slow
    * client: they must not see that write. */
   #answerOpenReads(): void {
-    while (this.#openWrites > 0 || !this.output.isBusy) {
-      const request = this.#open.at(0)?.request;
+    while (this.#open.writes > 0 || !this.output.isBusy) {
+      const { request, reservedBytes = 0 } = this.#open.at(0) ?? {};
       if (request === undefined || request.kind === 'write') return;
-      if (this.#openWrites === 0 && !this.#mayAnswer(request)) return;
-      this.#answer(this.#shift(), request);
+      if (this.#open.writes === 0 && !this.#mayAnswer(request, reservedBytes)) return;
+      this.#answer(this.#open.shift(), request);
+      this.#account();
     }
   }
 
-  /** False: the read must wait until another long list has ended. */
-  #mayAnswer(read: Read): boolean {
-    return !isLongList(this.host.book.tree, read) || this.host.lists.mayBegin(this.#wake);
+  /** False: the read must wait for memory, or until another long list has ended. */
+  #mayAnswer(read: Read, reservedBytes: number): boolean {
+    const { book, lists } = this.host;
+    // The first check saves a look at the tree.
+    const hasPlenty = this.account.hasRoom(multiReadBytesMax);
+    const missing = hasPlenty ? 0 : answerBytes(book.tree, read) - reservedBytes;
+    if (missing > 0 && !this.#admission.hasRoom(missing)) return false;
+    return !isLongList(book.tree, read) || lists.mayBegin(this.#wake);
   }
 
   readonly #wake = (): void => this.host.schedule(this);
@@ -509,39 +548,12 @@ export class Connection implements Reader, Renewed {
   #answer(open: Open, read: Read): void {
     open.meter.end(open.begun, errorName(answerRead(this, open.xid, read)));
     this.#sent();
-    this.#answered(open, 0);
-  }
-
-  #answered({ xid, code, cameAt }: Open, millis: number): void {
-    const { traffic } = this;
-    traffic.lastCode = code;
-    // Proofs and restored watches have fixed, negative xids.
-    if (xid >= 0) traffic.lastXid = xid;
-    traffic.lastZxid = this.host.book.zxid;
-    traffic.lastCameAt = cameAt;
-    traffic.lastMillis = millis;
-  }
-
-  #shift(): Open {
-    const open = this.#open.shift() as Open;
-    this.#openBytes -= open.bytes;
-    return open;
+    this.traffic.answered(open, this.host.book.zxid, 0);
   }
 
   #sent(): void {
     this.traffic.sent += 1;
     this.host.traffic.sent += 1;
-  }
-
-  /** @returns how long the request took, milliseconds. */
-  #time(cameAt: number): number {
-    const millis = this.host.deps.clock.monotonicMillis() - cameAt;
-    for (const traffic of [this.traffic, this.host.traffic]) {
-      traffic.timed += 1;
-      traffic.totalMillis += millis;
-      traffic.longestMillis = Math.max(traffic.longestMillis, millis);
-    }
-    return millis;
   }
 
   #flush(): void {
@@ -557,11 +569,7 @@ export class Connection implements Reader, Renewed {
   }
 
   #account(): void {
-    const buffers = this.#in.heldBytes + this.output.heldBytes;
-    const bytes = this.#phase === 'closed' ? 0 : buffers + this.#openBytes + this.watchBytes;
-    const step = bytes - this.heldBytes;
-    this.heldBytes = bytes;
-    if (step !== 0) this.host.hold(step);
+    this.#admission.holds(this.#in.waiting, this.output.heldBytes + this.#open.heldBytes);
   }
 
   /** An error in our code ends only the connection, not the server. */
@@ -583,7 +591,7 @@ export class Connection implements Reader, Renewed {
     watches.removeAll(this);
     this.output.close();
     this.host.closed(this);
-    this.#account();
+    this.account.close();
     return true;
   }
 }

@@ -1,8 +1,6 @@
 /**
  * All connections that use one tree. It passes on what the machine reports, sends the output of the
  * connections in slices, and closes those that this server can no longer serve.
- *
- * Invariant: the memory of all connections together is limited.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -19,16 +17,11 @@ import type { ZnodeBook, ZnodeListener } from '../../machine/znodes/znodes.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Gate } from '../base/gate.js';
 import type { ServerSession } from '../base/server-session.js';
-import {
-  Connection,
-  type ConnectionHost,
-  outdatedReason,
-  sliceMillis,
-  type Traffic,
-} from './connection.js';
+import { Connection, type ConnectionHost, outdatedReason, sliceMillis } from './connection.js';
 import { configText } from './members.js';
 import { LongLists } from './output.js';
 import { Renewals } from './renewals.js';
+import type { Traffic } from './traffic.js';
 import { Watches } from './watches.js';
 import { WriteBatches } from './write-batches.js';
 import type {
@@ -56,11 +49,9 @@ export interface Surroundings {
   readonly replica: ReplicaApi;
   readonly session: ServerSession;
   readonly traffic: Traffic;
-  /** Counts the connections that were closed for their memory. */
-  readonly overflows: { bytes: number };
 }
 
-/** Holds the connections of one tree, and limits their total memory. */
+/** Holds the connections of one tree. */
 export class Connections implements ConnectionHost, ZnodeListener {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
@@ -80,7 +71,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly #scheduled = new Set<Connection>();
   #willWork = false;
   #lastAttachment: number;
-  #heldBytes = 0;
   #timer: Timer | null = null;
   #configAt = 0;
   /** When each warning may be given again. */
@@ -123,10 +113,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
       }
       hadUsers = gate.hasUsers;
     });
-  }
-
-  get heldBytes(): number {
-    return this.#heldBytes;
   }
 
   get isOutdated(): boolean {
@@ -187,17 +173,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
     if (this.#willWork) return;
     this.#willWork = true;
     this.deps.clock.afterTurn(this.#work);
-  }
-
-  hold(bytes: number): void {
-    this.#heldBytes += bytes;
-    while (bytes > 0 && this.#heldBytes > this.settings.heldBytesMax) {
-      const largest = [...this.all.values()].reduce((a, b) => (b.heldBytes > a.heldBytes ? b : a));
-      const fields = { client: largest.client.remoteAddress, bytes: largest.heldBytes };
-      this.#warn(fields, "ZooKeeper's clients use too much memory: the largest is disconnected");
-      this.#around.overflows.bytes += 1;
-      largest.close('it holds too much memory');
-    }
   }
 
   fromElsewhere(client: string, zxid: number): void {

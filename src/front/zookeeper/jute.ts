@@ -24,11 +24,6 @@ export class JuteReader {
   #end = 0;
   #filled = 0;
 
-  /** The memory that it holds, bytes. */
-  get heldBytes(): number {
-    return this.#bytes.length;
-  }
-
   /** Bytes of the current frame that are not read yet. */
   get remaining(): number {
     return this.#end - this.#at;
@@ -55,6 +50,11 @@ export class JuteReader {
   /** The length of the next frame; null: it has not arrived. */
   get nextLength(): number | null {
     return this.waiting < 4 ? null : this.#view.getUint32(this.#end);
+  }
+
+  /** The code of the request in the next frame; null: it has not arrived. */
+  get nextCode(): number | null {
+    return this.waiting < 12 ? null : this.#view.getInt32(this.#end + 8);
   }
 
   /** Moves to the next frame. @returns false if it is not complete. */
@@ -151,11 +151,6 @@ export class JuteWriter {
   /** Bytes written since the last `take`. */
   get length(): number {
     return this.#at;
-  }
-
-  /** The memory that it holds, bytes. */
-  get heldBytes(): number {
-    return this.#bytes.length;
   }
 
   /** Removes and returns what was written. These bytes never change. */

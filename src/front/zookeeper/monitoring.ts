@@ -7,10 +7,11 @@
 import { formatZooKeeperId as idOf } from '../../base/lease-id.js';
 import { action, type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
-import type { Connection, Traffic } from './connection.js';
+import type { Connection } from './connection.js';
 import type { Connections } from './connections.js';
 import { configText, modeOf } from './members.js';
 import { opCode } from './requests.js';
+import type { Traffic } from './traffic.js';
 import type { ZooKeeperClient } from './zookeeper-ports.js';
 
 /** The version of ZooKeeper whose behaviour we follow. Clients choose features by it. */

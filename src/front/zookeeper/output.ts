@@ -77,9 +77,14 @@ export class Output {
     return this.#parts.length === 0 && this.writer.length === 0;
   }
 
-  /** Its memory, bytes. */
+  /** Whether the client has not taken what the socket has got. */
+  get isBlocked(): boolean {
+    return this.#drainingBytes > 0;
+  }
+
+  /** What waits for the client, bytes. */
   get heldBytes(): number {
-    return this.writer.heldBytes + this.#partBytes + this.#drainingBytes;
+    return this.writer.length + this.#partBytes + this.#drainingBytes;
   }
 
   /** Adds the names of a list, after what `writer` has.
@@ -90,9 +95,11 @@ export class Output {
     this.#parts.push(this.writer.take(), open());
   }
 
-  /** The socket can take more. */
-  drained(): void {
+  /** The socket can take more. @returns how many bytes have left */
+  drained(): number {
+    const bytes = this.#drainingBytes;
     this.#drainingBytes = 0;
+    return bytes;
   }
 
   /** Sends what it can in a short time. @returns whether the connection has more to do at once */

@@ -24,13 +24,14 @@ import {
   statBytes,
   writeFailedPart,
   writeStat,
+  writeWritten,
 } from './replies.js';
 import { type NodeRead, opCode, type Read, type SetWatches } from './requests.js';
-import { eventFrame, type Watcher, type Watches, watchKind } from './watches.js';
+import { eventFrame, type Watcher, type Watches, watchBytes, watchKind } from './watches.js';
 
 /** A `multiRead` reads no further node once its reply has this size, bytes. Java's client accepts
  * replies of 1 MB by default. */
-const multiReadBytesMax = 4 * 1024 * 1024;
+export const multiReadBytesMax = 4 * 1024 * 1024;
 
 /** Nor does it once it has listed this many children, or met this many lists that are too long. */
 const multiReadChildrenMax = 50_000;
@@ -60,6 +61,14 @@ export function isHeavy(tree: ReadableTree, read: Read): boolean {
   return listsChildren(read) && (tree.find(read.path || '/')?.children ?? 0) > lightChildrenMax;
 }
 
+/** About the most memory that the answer to a read takes, beyond that of a small one.
+ * @param writtenBytes the longest data that may be written before the read */
+export function answerBytes(tree: ReadableTree, read: Read, writtenBytes = 0): number {
+  if (isHeavy(tree, read)) return multiReadBytesMax;
+  if (read.kind !== 'node' || read.code !== opCode.getData) return 0;
+  return Math.max(tree.find(read.path || '/')?.dataBytes ?? 0, writtenBytes);
+}
+
 /** Whether the answer to a read would now be sent in slices (output.ts). */
 export function isLongList(tree: ReadableTree, read: Read): boolean {
   const node = read.kind === 'node' && listsChildren(read) && tree.find(read.path || '/');
@@ -85,6 +94,11 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
       if (typeof node !== 'number') writeNode(reader, read.code, node);
       break;
     }
+    case 'denied':
+      error = zkError.noAuth;
+      // Of the nodes before an error, only their number matters.
+      writeWritten(out, read.write, { xid, zxid, error, nodes: new Array(read.at) });
+      return error;
     case 'multiRead':
       beginReply(out, xid, zxid, error);
       writeParts(reader, read.reads);
@@ -147,8 +161,8 @@ function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkErro
   return node;
 }
 
-function mayWatch({ watched, access }: Reader, path: string): boolean {
-  return watched.has(path) || access.mayWatch(watched);
+function mayWatch({ watched, access, account }: Reader, path: string): boolean {
+  return watched.has(path) || (account.mayKeep(watchBytes(path)) && access.mayWatch(watched));
 }
 
 /** The node must have no long list of children, if they are asked for. */

@@ -79,6 +79,8 @@ export type Read =
   | { readonly kind: 'watch'; readonly code: number; readonly path: string; readonly type: number }
   | { readonly kind: 'ephemerals'; readonly prefix: string }
   | { readonly kind: 'whoAmI' }
+  /** A write without the permission for its operation number `at`. */
+  | { readonly kind: 'denied'; readonly write: Write; readonly at: number }
   /** The answer is known already. `token` is that of SASL. */
   | { readonly kind: 'known'; readonly error: ZkError; readonly token?: Uint8Array | null };
 

@@ -6,10 +6,12 @@
  * one-shot watch ends with its first event. Only a client that may read a node gets its events.
  */
 
+import type { Account } from '../../base/client-memory.js';
 import type { Identity } from '../../machine/commands/znode-commands.js';
 import { allows, permission } from '../../machine/znodes/acl.js';
 import { type EventType, eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
 import { parentOf, pathCharsMax } from '../../machine/znodes/znode-path.js';
+import { WireError } from '../../wire/bytes/wire-error.js';
 import type { ZooKeeperAccess } from './access.js';
 import { JuteWriter } from './jute.js';
 
@@ -29,13 +31,18 @@ const triggered: Readonly<Record<EventType, number>> = {
 /** Estimated bytes of a watch in V8, without its path. */
 const watchCost = 300;
 
+/** The estimated memory of a watch, bytes. */
+export function watchBytes(path: string): number {
+  return watchCost + 2 * path.length;
+}
+
 /** A connection, as its watches see it. */
 export interface Watcher {
   readonly identities: readonly Identity[];
   readonly access: Pick<ZooKeeperAccess, 'mayRead' | 'mayWatch' | 'isLoggedIn'>;
   /** Its watched paths, and their estimated memory in bytes. Only `Watches` changes them. */
   readonly watched: Set<string>;
-  watchBytes: number;
+  readonly account: Pick<Account, 'keep' | 'mayKeep'>;
   /** Sends an event. */
   notify(frame: Uint8Array): void;
 }
@@ -75,6 +82,7 @@ export class Watches {
     return this.#byPath.size;
   }
 
+  /** @throws WireError if its client has no memory for it. Ask with `watchBytes` before. */
   add(watcher: Watcher, path: string, kinds: number): void {
     // No node can have this path.
     if (path.length > pathCharsMax) return;
@@ -127,13 +135,13 @@ export class Watches {
     const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
     const before = watchers.get(watcher) ?? 0;
     if (kinds === before) return;
+    const step = Math.sign(kinds) - Math.sign(before);
+    if (!watcher.account.keep(step * watchBytes(path))) throw new WireError('too many watches');
     const added = Math.sign(kinds & recursive) - Math.sign(before & recursive);
     const ofLength = (this.#recursive.get(path.length) ?? 0) + added;
     if (ofLength === 0) this.#recursive.delete(path.length);
     else this.#recursive.set(path.length, ofLength);
-    const step = Math.sign(kinds) - Math.sign(before);
     this.#size += step;
-    watcher.watchBytes += step * (watchCost + 2 * path.length);
     if (kinds !== 0) {
       this.#byPath.set(path, watchers.set(watcher, kinds));
       watcher.watched.add(path);

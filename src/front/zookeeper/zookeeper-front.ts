@@ -12,9 +12,10 @@ import type { ReplicaApi } from '../../replica/api.js';
 import type { Front } from '../base/front.js';
 import { Pass } from '../base/gate.js';
 import { ServerSession } from '../base/server-session.js';
-import { type Connection, outdatedReason, Traffic } from './connection.js';
+import { type Connection, outdatedReason } from './connection.js';
 import { Connections, isCutOff, type Surroundings } from './connections.js';
 import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.js';
+import { Traffic } from './traffic.js';
 import {
   type ByteSocket,
   closeSoon,
@@ -31,7 +32,7 @@ export class ZooKeeperFront implements Front {
   readonly #deps: ZooKeeperDeps;
   readonly #monitoring: MonitoringDeps;
   readonly #traffic = new Traffic();
-  readonly #overflows = { bytes: 0, connections: 0 };
+  #overflows = 0;
   /** Null: no client is served now. */
   #around: Surroundings | null = null;
   /** Null until the first client comes. */
@@ -56,26 +57,14 @@ export class ZooKeeperFront implements Front {
   }
 
   usages(): readonly Usage[] {
-    const { connectionsMax, heldBytesMax } = this.#settings;
-    const { connections, bytes } = this.#overflows;
-    const [clients, memory] = [{ used: this.clients }, { used: this.#connections?.heldBytes ?? 0 }];
-    return [
-      {
-        name: 'zookeeper-clients',
-        unit: 'items',
-        ...clients,
-        limit: connectionsMax,
-        overflows: connections,
-      },
-      { name: 'zookeeper-memory', unit: 'bytes', ...memory, limit: heldBytesMax, overflows: bytes },
-    ];
+    const [used, limit] = [this.clients, this.#settings.connectionsMax];
+    return [{ name: 'zookeeper-clients', unit: 'items', used, limit, overflows: this.#overflows }];
   }
 
   serve(replica: ReplicaApi): void {
     const [settings, deps] = [this.#settings, this.#deps];
     const session = new ServerSession(replica, deps.clock);
-    const counts = { traffic: this.#traffic, overflows: this.#overflows };
-    this.#around = { settings, deps, replica, session, ...counts };
+    this.#around = { settings, deps, replica, session, traffic: this.#traffic };
   }
 
   leave(): void {
@@ -109,7 +98,7 @@ export class ZooKeeperFront implements Front {
       return null;
     }
     const isFull = this.clients >= this.#settings.connectionsMax;
-    if (isFull) this.#overflows.connections += 1;
+    if (isFull) this.#overflows += 1;
     const connection = isFull ? undefined : this.#current()?.add(socket, client);
     if (connection === undefined) socket.destroy();
     return connection ?? null;

@@ -3,6 +3,7 @@
  * also runs in the simulator.
  */
 
+import type { ClientMemory } from '../../base/client-memory.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
@@ -18,15 +19,13 @@ export interface ZooKeeperSettings {
   /** A longer request ends its connection, bytes. */
   readonly requestBytesMax: number;
   readonly connectionsMax: number;
-  /** The memory for the buffers and watches of all connections, bytes. Above it, the connection
-   * that holds the most is closed. */
-  readonly heldBytesMax: number;
 }
 
 export interface ZooKeeperDeps extends AuthenticationDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
+  readonly memory: ClientMemory;
   /** That of the replica in use. */
   readonly gate: () => Gate | null;
   /** Lines for the four-letter words `conf`, `envi` and `mntr` that only the server knows. */

@@ -93,7 +93,7 @@ export function applyOp(context: WriteContext, op: ZnodeOp): Znode | ZkError {
 }
 
 /** What an operation needs of the roles of its user. */
-function needOf(op: ZnodeOp): Need {
+export function needOf(op: ZnodeOp): Need {
   if (op.op === 'create' && isSequential(op.mode)) return [toWrite(prefixed('znodes', op.path))];
   return [(op.op === 'check' ? toRead : toWrite)(named('znodes', op.path))];
 }

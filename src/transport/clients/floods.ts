@@ -1,7 +1,7 @@
 /**
  * Closes connections that flood the server, and slows down hosts that do so again and again.
  * Otherwise an attacker would just connect anew. A front end reports a flood that it has found by
- * emitting `flood` on the socket, with the bytes of memory that it has taken, if it knows them.
+ * emitting `flood` on the socket.
  *
  * Invariant: no host is delayed because of another one, and open connections are never delayed.
  */
@@ -22,9 +22,6 @@ const periodMillis = 40_000;
  * One that would wait longer than the second time is never read. Milliseconds. */
 const pauseMillis = 200;
 const waitMillisMax = 25_000;
-
-/** A flood makes its host wait one more millisecond for so many bytes: 20 times its CPU time. */
-const bytesPerMilli = 10_000;
 
 interface Host {
   floods: number;
@@ -73,7 +70,7 @@ export class Floods {
       }
     };
     socket.prependListener('data', read);
-    socket.once('flood', (bytes = 0) => this.#flooded(socket.remoteAddress ?? '', bytes));
+    socket.once('flood', () => this.#flooded(socket.remoteAddress ?? ''));
     return () => socket.off('data', read);
   }
 
@@ -91,12 +88,11 @@ export class Floods {
     return undefined;
   }
 
-  #flooded(address: string, bytes: number): void {
+  #flooded(address: string): void {
     const now = this.#clock.monotonicMillis();
     const host = this.#known(address) ?? { floods: 0, lastAt: now, nextAt: now };
     host.floods += 1;
     host.lastAt = now;
-    host.nextAt = Math.min(Math.max(host.nextAt, now) + bytes / bytesPerMilli, now + waitMillisMax);
     this.#closed += 1;
     this.#hosts.delete(address);
     this.#hosts.set(address, host);

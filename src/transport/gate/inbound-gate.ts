@@ -16,14 +16,17 @@ import type {
   MultiaddrConnection,
 } from '@libp2p/interface';
 import type { Log } from '../../base/log.js';
+import { KeyedTokenBucket, type Rate } from '../../base/token-bucket.js';
 import type { Usage } from '../../base/usage.js';
 import { fromMultiaddr } from '../addresses/addresses.js';
 import type { PeerId } from '../api/transport.js';
 import type { CompleteOptions } from '../api/transport-options.js';
-import { HandshakeRate } from './handshake-rate.js';
 
 /** Log messages are at least this far apart, milliseconds. */
 const logEveryMillis = 10_000;
+
+/** A host may open the connections of this many seconds at once. */
+const burstSeconds = 5;
 
 /** Peers that always get a place. */
 interface KeptPeers {
@@ -46,7 +49,11 @@ export class InboundGate {
   #connectionCount = 0;
   /** Unused inbound connections, and for how long. */
   readonly #idle = new Map<Connection, number>();
-  readonly #rate: HandshakeRate;
+  /** The new connections of each host. A burst is allowed, as after a failover. */
+  readonly #rate: Rate;
+  readonly #buckets = new KeyedTokenBucket(() => this.#nowMillis);
+  /** The sum of all ticks, milliseconds. */
+  #nowMillis = 0;
   #refused = 0;
   /** Those that were already logged. */
   #refusedReported = 0;
@@ -59,7 +66,8 @@ export class InboundGate {
     this.#options = options;
     this.#log = log;
     this.#kept = kept;
-    this.#rate = new HandshakeRate(options.handshakesPerHostPerSecondMax);
+    const perSecond = options.handshakesPerHostPerSecondMax;
+    this.#rate = { burst: burstSeconds * perSecond, perSecond };
   }
 
   /** libp2p calls these functions for each inbound connection. */
@@ -110,7 +118,7 @@ export class InboundGate {
       this.#idle.delete(connection);
       connection.abort(new Error('nothing was asked on this connection'));
     }
-    this.#rate.tick(elapsedMillis);
+    this.#nowMillis += elapsedMillis;
     this.#sinceLogMillis += elapsedMillis;
     if (this.#sinceLogMillis >= logEveryMillis) this.#report();
   }
@@ -160,7 +168,7 @@ export class InboundGate {
     if (
       ofHost >= handshakesPerHostMax ||
       (isCrowded && !isMissed) ||
-      !(this.#rate.take(host) || isMissed)
+      !(this.#buckets.take(host, this.#rate) === 0 || isMissed)
     ) {
       this.#refused += 1;
       return false;

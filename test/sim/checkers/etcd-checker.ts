@@ -8,7 +8,13 @@
 
 import type { ResponseHeader } from '../../../src/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../../src/grpc/grpc-status.js';
-import { connectionLost, notSent, type Status, sentAway } from '../workloads/grpc-channel.js';
+import {
+  connectionLost,
+  notSent,
+  type Status,
+  sentAway,
+  stopped,
+} from '../workloads/grpc-channel.js';
 import { demand } from './violation.js';
 
 /** Errors that the state of the store causes: code and text. A call lists those that it may get. */
@@ -42,6 +48,7 @@ const failures: ReadonlyMap<string, Failure> = new Map([
   ['8 etcdserver: too many requests', 'undone'],
   ['8 etcdserver: mvcc: database space exceeded', 'undone'],
   [wordOf(connectionLost), 'unknown'],
+  [wordOf(stopped), 'unknown'],
   ['4 context deadline exceeded', 'unknown'],
   ['14 etcdserver: request timed out', 'unknown'],
   ['14 etcdserver: request timed out, possibly due to previous leader failure', 'unknown'],

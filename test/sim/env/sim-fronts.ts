@@ -7,7 +7,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Socket } from 'node:net';
+import { ClientMemory } from '../../../src/base/client-memory.js';
 import type { Log } from '../../../src/base/log.js';
 import { Meters } from '../../../src/base/meters.js';
 import { Rng } from '../../../src/base/rng.js';
@@ -24,6 +24,7 @@ import { guest } from '../models/auth-model.js';
 import { type FaultClass, usersClass } from '../swarm.js';
 import type { ConnectionEnd } from './connection.js';
 import type { Network, Protocol } from './network.js';
+import { SimHttp2 } from './sim-http2.js';
 import type { SimProcess } from './sim-process.js';
 import { SimSocket } from './sim-socket.js';
 
@@ -38,7 +39,7 @@ export interface FrontDeps {
 interface Hosted {
   readonly front: Front;
   /** @param user whom the client's certificate names, in worlds with users */
-  readonly accept: (socket: Socket, user: string | undefined) => void;
+  readonly accept: (socket: SimSocket, user: string | undefined) => void;
 }
 
 const fronts: Readonly<Record<Protocol, (deps: FrontDeps, gate: () => Gate | null) => Hosted>> = {
@@ -72,7 +73,7 @@ export class SimFronts {
     const socket = new SimSocket(end, this.#network);
     const user = end.other.process.name.startsWith(guest) ? guest : 'root';
     const { accept } = this.#hosted.get(protocol) as Hosted;
-    accept(socket as unknown as Socket, this.#hasUsers ? user : undefined);
+    accept(socket, this.#hasUsers ? user : undefined);
   }
 
   /** See `Front.leave`. */
@@ -89,6 +90,7 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     // Both are small, so that watches often meet them.
     txnOpsMax: 128,
     requestBytesMax: 1_572_864,
+    responseBytesMax: 2 ** 26,
     storage: etcdStorage,
     progressMillis: 700,
     watchBytesMax: 500,
@@ -97,6 +99,7 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     clock,
     log,
     hostNames: [],
+    memory: new ClientMemory(clock),
     logins: {
       ...nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
       // A random key would make each run of a seed different.
@@ -107,13 +110,13 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
   return {
     front,
     accept: (socket, certifiedName) =>
-      front.accept(socket, { isOnThisHost: false, usesTls: false, certifiedName }),
+      new SimHttp2(socket, clock, front, { isOnThisHost: false, usesTls: false, certifiedName }),
   };
 }
 
 function zooKeeperFront({ process: clock, log }: FrontDeps, gate: () => Gate | null): Hosted {
   const rng = new Rng(clock.number);
-  const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 1000, heldBytesMax: 2 ** 24 };
+  const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 1000 };
   const front = new ZooKeeperFront(
     { timeoutMillisMin: 1000, timeoutMillisMax: 40_000, ...limits },
     {
@@ -121,6 +124,7 @@ function zooKeeperFront({ process: clock, log }: FrontDeps, gate: () => Gate | n
       hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
       randomBytes: (length) => Uint8Array.from({ length }, () => rng.below(256)),
       describe: () => ({}),
+      memory: new ClientMemory(clock),
     },
   );
   const client = { remoteAddress: 'a client', isOnThisHost: false, identities: [] };

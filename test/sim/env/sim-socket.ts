@@ -36,10 +36,6 @@ export class SimSocket extends EventEmitter implements EndEvents {
     end.events = this;
   }
 
-  get writable(): boolean {
-    return !this.destroyed;
-  }
-
   /** Sends the bytes at the end of the turn. They must not change afterwards. */
   write(bytes: Uint8Array): boolean {
     if (this.destroyed) return false;
@@ -49,14 +45,7 @@ export class SimSocket extends EventEmitter implements EndEvents {
     return !this.#needsDrain;
   }
 
-  /** The writes of one turn are always sent together. */
-  cork(): void {}
-  uncork(): void {}
   setNoDelay(): void {}
-
-  isPaused(): boolean {
-    return this.#isPaused;
-  }
 
   pause(): void {
     this.#isPaused = true;

@@ -1,28 +1,23 @@
 /**
- * A client's gRPC connection over a simulated socket, with the real frames of HTTP/2. It behaves
+ * A client's gRPC connection over a simulated socket, with the frames of sim-http2.ts. It behaves
  * like grpc-go: it cancels a call at its deadline, and takes a call above the last id of a GOAWAY
  * as not sent. It ignores the server's flow control, because its requests are small.
  */
 
 import { statusCode } from '../../../src/grpc/grpc-status.js';
+import type { Headers } from '../../../src/grpc/http2-stream.js';
 import { decode, encode, type MessageType, type Writable } from '../../../src/grpc/protobuf.js';
-import { frameFlag, frameHeaderBytes, frameType, u32, u32At } from '../../../src/http2/frames.js';
-import { HpackDecoder, HpackEncoder } from '../../../src/http2/hpack.js';
-import { preface } from '../../../src/http2/http2-connection.js';
-import { errorCode } from '../../../src/http2/http2-error.js';
-import { frame } from '../../http2/http2-peer.js';
+import { u32 } from '../../front/http2-frames.js';
 import { demand } from '../checkers/violation.js';
 import type { Party } from '../env/connection.js';
 import type { Network } from '../env/network.js';
+import { type Frame, readFrames, writeFrame } from '../env/sim-http2.js';
 import { SimSocket } from '../env/sim-socket.js';
 
 const dialMillisMax = 3000;
 
 /** Size of the compression flag and the length before each message, bytes. */
 const prefixBytes = 5;
-
-/** The id of the setting for the window of each stream. */
-const initialWindowSize = 4;
 
 /** A method of a service. */
 export interface Rpc<Q = unknown, R = unknown> {
@@ -45,6 +40,9 @@ export const notSent: Status = { code: statusCode.unavailable, message: 'not sen
 
 /** A call was ended by GOAWAY, with the same meaning. */
 export const sentAway: Status = { code: statusCode.unavailable, message: 'sent away' };
+
+/** The server has ended the call, because it leaves. It may have been processed. */
+export const stopped: Status = { code: statusCode.unavailable, message: 'this server is stopping' };
 
 const tooLate: Status = { code: statusCode.deadlineExceeded, message: 'context deadline exceeded' };
 
@@ -81,29 +79,23 @@ export class GrpcChannel {
   isUsable = true;
   readonly #party: Party;
   readonly #windowBytes: number;
-  readonly #encoder = new HpackEncoder();
-  readonly #decoder = new HpackDecoder();
   readonly #streams = new Map<number, Stream>();
   /** Null until it is connected. */
   #socket: SimSocket | null = null;
-  readonly #early: Uint8Array[] = [];
-  #rest: Uint8Array = new Uint8Array(0);
+  readonly #early: Frame[] = [];
   #lastId = -1;
 
   /** @param windowBytes what the server may send on a call before the client has read it */
   constructor(party: Party, network: Network, address: string, windowBytes: number) {
     this.#party = party;
     this.#windowBytes = windowBytes;
-    this.#early.push(Buffer.from(preface));
-    this.#frame(frameType.settings, 0, 0, [0, initialWindowSize, ...u32(windowBytes)]);
-    this.#frame(frameType.windowUpdate, 0, 0, u32(1 << 30));
     network.dial(party, address, 'etcd', dialMillisMax, (end) => {
       if (end === null) return this.#endAbove(0, notSent);
       const socket = new SimSocket(end, network);
       this.#socket = socket;
-      socket.on('data', (bytes) => this.#receive(bytes));
+      readFrames(socket, (frame) => this.#handle(frame));
       socket.on('close', () => this.#endAbove(0, connectionLost));
-      for (const bytes of this.#early.splice(0)) socket.write(bytes);
+      for (const frame of this.#early.splice(0)) writeFrame(socket, frame);
     });
   }
 
@@ -114,19 +106,19 @@ export class GrpcChannel {
     const stream: Stream = { type: rpc.response, plan: plan as CallPlan<unknown>, ...state };
     this.#streams.set(id, stream);
     const { timeoutMillis, metadata = [] } = plan;
-    const headers = [':method', 'POST', ':scheme', 'http', ':path', rpc.path];
-    headers.push('content-type', 'application/grpc', ...metadata);
+    const headers: Record<string, string | undefined> = { ':path': rpc.path };
+    for (let at = 0; at < metadata.length; at += 2) headers[metadata[at] ?? ''] = metadata[at + 1];
     if (timeoutMillis !== undefined) {
-      headers.push('grpc-timeout', `${timeoutMillis}m`);
+      headers['grpc-timeout'] = `${timeoutMillis}m`;
       this.#party.process.after(timeoutMillis, () => this.#cancel(id));
     }
-    const block = this.#encoder.encode(headers, () => true);
-    this.#frame(frameType.headers, frameFlag.endHeaders, id, block);
+    this.#send({ type: 'headers', id, headers });
+    this.#send({ type: 'window', id, bytes: this.#windowBytes });
     return {
       send: (request, isLast = false) => {
         const bytes = encode(rpc.request, request, new Uint8Array(prefixBytes));
         bytes.set([0, ...u32(bytes.length - prefixBytes)]);
-        this.#frame(frameType.data, isLast ? frameFlag.endStream : 0, id, bytes);
+        this.#send({ type: 'data', id, base64: Buffer.from(bytes).toString('base64'), isLast });
       },
       stall: (millis) => {
         stream.isStalled = true;
@@ -138,39 +130,20 @@ export class GrpcChannel {
     };
   }
 
-  #frame(...parts: Parameters<typeof frame>): void {
-    if (this.#socket === null) this.#early.push(frame(...parts));
-    else this.#socket.write(frame(...parts));
+  #send(frame: Frame): void {
+    if (this.#socket === null) this.#early.push(frame);
+    else writeFrame(this.#socket, frame);
   }
 
-  #receive(chunk: Uint8Array): void {
-    let bytes = joined(this.#rest, chunk);
-    while (bytes.length >= frameHeaderBytes) {
-      const end = frameHeaderBytes + (u32At(bytes, 0) >>> 8);
-      if (bytes.length < end) break;
-      const payload = bytes.subarray(frameHeaderBytes, end);
-      this.#handle(bytes[3] as number, bytes[4] as number, u32At(bytes, 5), payload);
-      bytes = bytes.subarray(end);
-    }
-    this.#rest = bytes;
+  #handle(frame: Frame): void {
+    if (frame.type === 'data') this.#data(frame.id, Buffer.from(frame.base64, 'base64'));
+    else if (frame.type === 'headers') this.#headers(frame.id, frame.headers);
+    else this.#endAbove(frame.id, sentAway);
   }
 
-  #handle(type: number, flags: number, id: number, payload: Uint8Array): void {
-    if (type === frameType.data) this.#data(id, payload);
-    else if (type === frameType.headers) this.#headers(id, payload);
-    else if (type === frameType.settings && flags === 0) this.#frame(type, frameFlag.ack, 0);
-    else if (type === frameType.rstStream || type === frameType.goAway) {
-      const code = u32At(payload, type === frameType.goAway ? 4 : 0);
-      demand(code === errorCode.none, () => `a correct client got error ${code} of HTTP/2`);
-      if (type === frameType.goAway) this.#endAbove(u32At(payload, 0), sentAway);
-    }
-  }
-
-  #headers(id: number, block: Uint8Array): void {
-    const headers = new Map<string, string>();
-    this.#decoder.decode(block, (name, value) => void headers.set(name, value));
-    const code = headers.get('grpc-status');
-    const message = decodeURIComponent(headers.get('grpc-message') ?? '');
+  #headers(id: number, headers: Headers): void {
+    const code = headers['grpc-status'];
+    const message = decodeURIComponent(headers['grpc-message'] ?? '');
     if (code !== undefined) this.#end(id, { code: Number(code), message });
   }
 
@@ -180,9 +153,9 @@ export class GrpcChannel {
     stream.received += payload.length;
     demand(stream.received <= this.#windowBytes, () => 'a server sent beyond the window of a call');
     this.#widen(id, stream);
-    let bytes = joined(stream.rest, payload);
-    while (bytes.length >= prefixBytes && bytes.length >= prefixBytes + u32At(bytes, 1)) {
-      const end = prefixBytes + u32At(bytes, 1);
+    let bytes = Buffer.concat([stream.rest, payload]);
+    while (bytes.length >= prefixBytes && bytes.length >= prefixBytes + bytes.readUInt32BE(1)) {
+      const end = prefixBytes + bytes.readUInt32BE(1);
       stream.plan.message(decode(stream.type, bytes.subarray(prefixBytes, end)));
       bytes = bytes.subarray(end);
     }
@@ -191,13 +164,13 @@ export class GrpcChannel {
 
   #widen(id: number, stream: Stream): void {
     if (stream.isStalled || stream.received < this.#windowBytes / 2) return;
-    if (this.#streams.has(id)) this.#frame(frameType.windowUpdate, 0, id, u32(stream.received));
+    if (this.#streams.has(id)) this.#send({ type: 'window', id, bytes: stream.received });
     stream.received = 0;
   }
 
   #cancel(id: number): void {
     if (!this.#streams.has(id)) return;
-    this.#frame(frameType.rstStream, 0, id, u32(errorCode.cancel));
+    this.#send({ type: 'reset', id });
     this.#end(id, tooLate);
   }
 
@@ -211,8 +184,4 @@ export class GrpcChannel {
     this.#streams.delete(id);
     stream?.plan.ended(status);
   }
-}
-
-function joined(rest: Uint8Array, more: Uint8Array): Uint8Array {
-  return rest.length === 0 ? more : Buffer.concat([rest, more]);
 }

@@ -1,0 +1,288 @@
+/**
+ * The one memory budget for the clients of all protocols. Each connection has an account.
+ * Source: docs/adr/0133.
+ *
+ * One half is for bytes *in transit*: requests that are being read, and replies that are being
+ * sent. They pass, so a client without room waits. The other half is for what is *kept* until the
+ * client ends it: open calls and watches. Waiting would not help there, so they are rejected.
+ *
+ * Invariants: a client gets only as much of a half as it leaves free for the others. Clients
+ * without a login have small halves of their own. A client is disconnected only if others wait for
+ * its memory, and it makes no progress.
+ */
+
+import type { Clock, Timer } from './clock.js';
+import { type Log, silentLog } from './log.js';
+import { mebibyte } from './units.js';
+import type { Usage } from './usage.js';
+
+/** Largest message that is decoded before a login, bytes. A name and a password fit many times. */
+export const smallMessageBytes = 4096;
+
+/** Each client may have this much of each half, so that small requests are always served, bytes. */
+const guaranteedBytes = 16 * 1024;
+
+/** The part of the budget for all clients without a login. */
+const unauthenticatedShare = 1 / 8;
+
+/** A client that has not sent or taken this many bytes in this time makes no progress. The time is
+ * longer than a failover. */
+const progressBytes = 16 * 1024;
+const stalledMillis = 5000;
+
+/** What a client may hold of a request that waits: about two reads from its socket, bytes. */
+const littleBytes = 128 * 1024;
+
+/** How often such clients are looked for while others wait, milliseconds. */
+const checkMillis = 250;
+
+/** A part of the budget, bytes. */
+class Pool {
+  used = 0;
+  readonly limit: number;
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  /** Whether a client that has `own` may have `more`. */
+  fits(own: number, more: number): boolean {
+    return own + more <= this.limit - this.used - more;
+  }
+}
+
+interface Pools {
+  readonly transit: Pool;
+  readonly kept: Pool;
+}
+
+function poolsOf(bytes: number): Pools {
+  return { transit: new Pool(bytes / 2), kept: new Pool(bytes / 2) };
+}
+
+/** Someone who waits for room. See `Account.hasRoom`. */
+interface Waiter {
+  readonly bytes: number | undefined;
+  readonly resume: () => void;
+}
+
+/** The budget of one server. */
+export class ClientMemory {
+  /** For accounts. */
+  readonly clock: Clock;
+  readonly authenticated: Pools;
+  readonly unauthenticated: Pools;
+  /** The accounts with bytes in transit, and those with waiters. */
+  readonly holding = new Set<Account>();
+  readonly waiting = new Set<Account>();
+  /** Rejections and disconnections. */
+  overflows = 0;
+  readonly #limit: number;
+  readonly #log: Log;
+  #timer: Timer | null = null;
+  #willWake = false;
+
+  constructor(clock: Clock, limit = 1024 * mebibyte, log: Log = silentLog) {
+    this.#log = log;
+    this.clock = clock;
+    this.#limit = limit;
+    this.authenticated = poolsOf(limit * (1 - unauthenticatedShare));
+    this.unauthenticated = poolsOf(limit * unauthenticatedShare);
+  }
+
+  /** Opens the account of a connection. @param disconnect must lead to `Account.close` */
+  open(disconnect: () => void): Account {
+    return new Account(this, disconnect);
+  }
+
+  usage(): Usage {
+    const pools = [this.authenticated, this.unauthenticated];
+    const used = pools.reduce((sum, { transit, kept }) => sum + transit.used + kept.used, 0);
+    const { overflows } = this;
+    return { name: 'client-memory', unit: 'bytes', used, limit: this.#limit, overflows };
+  }
+
+  /** For accounts: memory has become free. */
+  freed(): void {
+    if (this.#willWake || this.waiting.size === 0) return;
+    this.#willWake = true;
+    this.clock.afterTurn(() => {
+      this.#willWake = false;
+      for (const account of [...this.waiting]) this.#wake(account);
+    });
+  }
+
+  /** An error in our code ends only the connection, not the server. */
+  #wake(account: Account): void {
+    try {
+      account.wake();
+    } catch (error) {
+      this.#log.error({ error: (error as Error).stack }, 'a request could not be answered');
+      account.disconnect();
+    }
+  }
+
+  /** For accounts: one has begun to wait. */
+  checkLater(): void {
+    this.#timer ??= this.clock.after(checkMillis, () => {
+      this.#timer = null;
+      this.#disconnectStalled();
+      if (this.waiting.size > 0) this.checkLater();
+    });
+  }
+
+  /** Disconnects stalled clients, the largest first, until no other one needs their memory. */
+  #disconnectStalled(): void {
+    const since = this.clock.monotonicMillis() - stalledMillis;
+    const waiting = [...this.waiting];
+    const stalled = [...this.holding].filter(({ progressAt }) => progressAt <= since);
+    for (const account of stalled.sort((a, b) => b.transitBytes - a.transitBytes)) {
+      // One that holds little may have been stalled by its wait.
+      const needsIt = (other: Account): boolean =>
+        (other.progressAt > since || other.transitBytes <= littleBytes) &&
+        other !== account &&
+        other.isAuthenticated === account.isAuthenticated &&
+        other.isBlocked;
+      if (!waiting.some(needsIt)) continue;
+      this.overflows += 1;
+      account.disconnect();
+      account.close();
+    }
+  }
+}
+
+/** The memory of one connection. It begins as that of a client without a login. */
+export class Account {
+  transitBytes = 0;
+  keptBytes = 0;
+  /** When it last made progress, or began to hold memory; monotonic milliseconds. */
+  progressAt = 0;
+  readonly disconnect: () => void;
+  readonly #memory: ClientMemory;
+  #pools: Pools;
+  /** The oldest is first. */
+  readonly #waiters = new Set<Waiter>();
+  /** What it has sent and taken since `progressAt`. */
+  #movedBytes = 0;
+  #isClosed = false;
+
+  constructor(memory: ClientMemory, disconnect: () => void) {
+    this.#memory = memory;
+    this.#pools = memory.unauthenticated;
+    this.disconnect = disconnect;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.#pools === this.#memory.authenticated;
+  }
+
+  /** It waits, and has no room yet. */
+  get isBlocked(): boolean {
+    const [first] = this.#waiters;
+    return first !== undefined && !this.hasRoom(first.bytes);
+  }
+
+  /** Its client has logged in, or needs no login. */
+  authenticate(): void {
+    const [from, to] = [this.#pools, this.#memory.authenticated];
+    if (from === to) return;
+    from.transit.used -= this.transitBytes;
+    to.transit.used += this.transitBytes;
+    from.kept.used -= this.keptBytes;
+    to.kept.used += this.keptBytes;
+    this.#pools = to;
+    this.#memory.freed();
+  }
+
+  /** Whether this many more bytes may be in transit now.
+   * @param bytes @default an unknown number, so nothing is guaranteed */
+  hasRoom(bytes?: number): boolean {
+    const { transit } = this.#pools;
+    if (bytes === undefined) return transit.fits(this.transitBytes, 0);
+    if (this.transitBytes + bytes <= guaranteedBytes) return true;
+    // Otherwise a message that is large for the budget would wait for ever.
+    const isOnlyOne = this.transitBytes <= guaranteedBytes && transit.used <= transit.limit / 2;
+    return isOnlyOne || transit.fits(this.transitBytes, bytes);
+  }
+
+  /** Calls `resume` in a later turn, as soon as `hasRoom(bytes)`.
+   * @returns a function that ends the wait */
+  wait(bytes: number | undefined, resume: () => void): () => void {
+    const waiter = { bytes, resume };
+    if (this.#isClosed) return () => undefined;
+    this.#waiters.add(waiter);
+    this.#memory.waiting.add(this);
+    this.#memory.checkLater();
+    return () => void this.#waiters.delete(waiter);
+  }
+
+  /** Counts more bytes in transit, also without room. Fewer bytes are progress. */
+  hold(bytes: number): void {
+    if (this.#isClosed || bytes === 0) return;
+    const memory = this.#memory;
+    if (this.transitBytes === 0) {
+      memory.holding.add(this);
+      this.progress(progressBytes);
+    }
+    this.transitBytes += bytes;
+    this.#pools.transit.used += bytes;
+    if (bytes > 0) return;
+    memory.freed();
+    if (this.transitBytes === 0) memory.holding.delete(this);
+    else this.progress(-bytes);
+  }
+
+  /** Its client has sent or taken this many bytes of what it holds. */
+  progress(bytes: number): void {
+    this.#movedBytes += bytes;
+    if (this.#movedBytes < progressBytes) return;
+    this.#movedBytes = 0;
+    this.progressAt = this.#memory.clock.monotonicMillis();
+  }
+
+  /** Whether a reply that cannot wait may be held all the same. */
+  mayExceed(bytes: number): boolean {
+    const { used, limit } = this.#pools.transit;
+    if (this.hasRoom(bytes) || used + bytes <= limit) return true;
+    this.#memory.overflows += 1;
+    return false;
+  }
+
+  /** Whether it may keep this many more bytes. If not, counts an overflow. */
+  mayKeep(bytes: number): boolean {
+    const isSmall = bytes <= 0 || this.keptBytes + bytes <= guaranteedBytes;
+    if (isSmall || this.#pools.kept.fits(this.keptBytes, bytes)) return true;
+    this.#memory.overflows += 1;
+    return false;
+  }
+
+  /** Counts more kept bytes, or fewer. @returns false: there is no room, and nothing was counted */
+  keep(bytes: number): boolean {
+    if (this.#isClosed) return bytes <= 0;
+    if (!this.mayKeep(bytes)) return false;
+    this.keptBytes += bytes;
+    this.#pools.kept.used += bytes;
+    return true;
+  }
+
+  /** For the budget: resumes the waiters for which there is room, in their order. */
+  wake(): void {
+    // One that waits again has its turn next time.
+    let left = this.#waiters.size;
+    for (const waiter of this.#waiters) {
+      if (left-- === 0 || !this.hasRoom(waiter.bytes)) return;
+      this.#waiters.delete(waiter);
+      waiter.resume();
+    }
+    this.#memory.waiting.delete(this);
+  }
+
+  /** Frees all its memory. Later calls have no effect. */
+  close(): void {
+    this.hold(-this.transitBytes);
+    this.keep(-this.keptBytes);
+    this.#isClosed = true;
+    this.#waiters.clear();
+    this.#memory.waiting.delete(this);
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Admits a request that is not gRPC, over both versions of HTTP: JSON, metrics and the console.
+ * Source: docs/adr/0133.
+ *
+ * Invariant: whoever answers it, its body and its response are counted in the account of its
+ * connection.
+ */
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Account } from '../../base/client-memory.js';
+import { type ClientPath, noMemory } from '../../grpc/methods.js';
+
+/** Estimated memory of a request and its response, without their bodies, bytes. */
+const requestCost = 8192;
+
+/** A request, its response and its client. For HTTP/2, they are Node's compatible objects. */
+export interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly client: ClientPath;
+  readonly account: Account;
+}
+
+/** Calls `serve` when its client has room. Rejects the request if it has too many open ones.
+ * @param readAheadBytes what Node may read of a body before we ask for it */
+export function admit(exchange: Exchange, readAheadBytes: number, serve: () => void): void {
+  const { request, response, client, account } = exchange;
+  const announced = Number(request.headers['content-length'] ?? readAheadBytes);
+  let cost = requestCost + Math.min(announced, readAheadBytes);
+  if (client.rejection !== undefined) return reject(exchange, 403, client.rejection);
+  if (!account.keep(cost)) return reject(exchange, 429, noMemory.message);
+  const keepOnly = (bytes: number): void => {
+    account.keep(Math.min(0, bytes - cost));
+    cost = Math.min(cost, bytes);
+  };
+  request.once('end', () => keepOnly(requestCost));
+  const releaseWrites = countWrites(response, account);
+  const stopWaiting = account.hasRoom(0) ? serve() : account.wait(0, serve);
+  whenOver(exchange, () => {
+    stopWaiting?.();
+    releaseWrites();
+    keepOnly(0);
+  });
+}
+
+/** Calls `then` once, when a response was sent or its client has left. */
+export function whenOver({ request: { socket }, response }: Exchange, then: () => void): void {
+  let isOver = false;
+  const over = (): void => {
+    socket.off('close', over);
+    if (!isOver) then();
+    isOver = true;
+  };
+  if (socket.destroyed) return then();
+  // A response that waits behind another one on its connection gets no event when that closes.
+  socket.once('close', over);
+  response.once('finish', over);
+}
+
+function reject({ request, response }: Exchange, status: number, message: string): void {
+  if (request.httpVersionMajor === 1) response.setHeader('connection', 'close');
+  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
+}
+
+/** Counts what is written to a response until it has left. @returns a function that ends this */
+function countWrites(response: ServerResponse, account: Account): () => void {
+  let heldBytes = 0;
+  let isOver = false;
+  const hold = (bytes: number): void => {
+    if (isOver) return;
+    heldBytes += bytes;
+    account.hold(bytes);
+  };
+  const lengthOf = (chunk: unknown): number => (chunk as { length?: number } | null)?.length ?? 0;
+  const write = response.write.bind(response) as (chunk: unknown, sent: () => void) => boolean;
+  const end = response.end.bind(response) as (chunk: unknown) => ServerResponse;
+  let isEnding = false;
+  response.write = (chunk: unknown) => {
+    const bytes = lengthOf(chunk);
+    // In HTTP/2, `end` calls `write`.
+    if (isEnding) return write(chunk, () => undefined);
+    hold(bytes);
+    return write(chunk, () => hold(-bytes));
+  };
+  response.end = (chunk?: unknown) => {
+    isEnding = true;
+    hold(lengthOf(chunk));
+    return end(chunk);
+  };
+  return () => {
+    hold(-heldBytes);
+    isOver = true;
+  };
+}

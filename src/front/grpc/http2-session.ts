@@ -1,0 +1,355 @@
+/**
+ * One connection of HTTP/2, served by `node:http2`. Node and nghttp2 limit header blocks,
+ * CONTINUATION, empty and invalid frames, and unanswered pings. This adds what they do not limit:
+ * early resets, tiny pieces of data, and frames without any effect. Source: docs/adr/0132.
+ *
+ * Invariant: an error in our code ends only the connection, not the server.
+ */
+
+import {
+  Http2ServerRequest,
+  Http2ServerResponse,
+  type IncomingHttpHeaders,
+  performServerHandshake,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import type { Socket } from 'node:net';
+import { Readable } from 'node:stream';
+import type { Clock } from '../../base/clock.js';
+import { joinBytes } from '../../base/join-bytes.js';
+import type { Log } from '../../base/log.js';
+import { Queue } from '../../base/queue.js';
+import { TokenBucket } from '../../base/token-bucket.js';
+import { isGrpc } from '../../grpc/grpc-calls.js';
+import type { Headers, Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
+
+const options = {
+  settings: {
+    // Clients wait when they reach this number, so it is high. Node opens all streams of a read at
+    // once, and this many take about as long as an election timeout.
+    maxConcurrentStreams: 16_384,
+    maxHeaderListSize: 16 * 1024,
+  },
+  maxHeaderListPairs: 100,
+  // Megabytes. Above it Node resets new streams, where the budget for clients lets them wait.
+  maxSessionMemory: 1_000_000,
+  // Since Node 22.10. nghttp2's own limit also counts the resets by which clients end a watch.
+  streamResetBurst: 1_000_000,
+  streamResetRate: 1_000_000,
+};
+
+/** Bytes that a client may send before we have read them: on a stream before its login (the
+ * default of HTTP/2), and on all streams together. */
+const firstWindowBytes = 65_535;
+const connectionWindowBytes = 16 * 1024 * 1024;
+
+/** The longest write to a stream, bytes. TLS keeps a buffer as large as its longest write. */
+const writeBytesMax = 128 * 1024;
+
+/** Limits early resets, which cost us more than clients (CVE-2023-44487, CVE-2025-8671). Resets of
+ * streams that were open for this long do not count: calls may time out together. */
+const resetRate = { burst: 1000, perSecond: 33 };
+const briefMillis = 1000;
+
+/** A connection is closed when it has this many more tiny pieces of data than others. A piece is
+ * tiny if it is shorter than the prefix of a message. */
+const tinyPiecesMax = 256;
+const tinyBytes = 5;
+
+/** Limits frames without effect (CVE-2019-9511 to -9518), bytes: between two checks, and in
+ * addition for each piece of a request or a response. Clients answer data with window updates, and
+ * measure the network by a PING. */
+const overheadBytes = { perCheck: 64 * 1024, perPiece: 256 };
+
+/** A connection is probed when it has been silent for half of its age, or this long, milliseconds. */
+const probeMillisMax = 10_000;
+
+/** The length of a PING, and of its answer, bytes. */
+const pingBytes = 17;
+
+/** How long a client may take to read its last messages, milliseconds. */
+const lingerMillis = 1000;
+
+/** What a session works with. */
+export interface Http2SessionDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Serves a call of gRPC. */
+  readonly call: (stream: Http2Stream) => StreamListener;
+  /** Serves any other request. */
+  readonly request: (request: Http2ServerRequest, response: Http2ServerResponse) => void;
+}
+
+const nothing = (): void => undefined;
+
+/** The server's end of one connection. */
+export class Http2Session {
+  windowBytes = firstWindowBytes;
+  readonly #socket: Socket;
+  readonly #deps: Http2SessionDeps;
+  readonly #session: ServerHttp2Session;
+  readonly #resets = new TokenBucket(resetRate);
+  readonly #openedAt: number;
+  #checkedAt: number;
+  /** How much the socket had read when that last changed, and when. */
+  #readBytes = 0;
+  #readAt = 0;
+  /** The first PING may only push out other frames, so an unanswered one is sent again. */
+  #probesLeft = 0;
+  /** How much it had written before a probe; null: none is under way. */
+  #probeWrittenBytes: number | null = null;
+  #tinyPieces = 0;
+  /** How much the socket may have read by now. */
+  #allowedBytes = overheadBytes.perCheck;
+
+  /** @param socket paused, with its first bytes unread */
+  constructor(socket: Socket, deps: Http2SessionDeps) {
+    this.#socket = socket;
+    this.#deps = deps;
+    this.#openedAt = deps.clock.monotonicMillis();
+    this.#checkedAt = this.#openedAt;
+    // Unlike a server of Node, this accepts any name of ALPN, and none.
+    const session = performServerHandshake(socket, options);
+    this.#session = session;
+    session.setLocalWindowSize(connectionWindowBytes);
+    session.on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (code === 'ERR_HTTP2_ERROR' || code === 'ERR_HTTP2_TOO_MANY_INVALID_FRAMES') this.#cut();
+    });
+    // Node would wait for the client to close its side.
+    session.on('close', () => socket.destroy());
+    session.on('stream', (stream, headers, _flags, rawHeaders: string[] = []) => {
+      this.guard(() => this.#open(stream, headers, rawHeaders));
+    });
+  }
+
+  /** Call it regularly. Ends the connection if it has sent much more than its requests. */
+  check(nowMillis: number): void {
+    this.#resets.elapsed(nowMillis - this.#checkedAt);
+    this.#checkedAt = nowMillis;
+    const { bytesRead } = this.#socket;
+    if (bytesRead > this.#allowedBytes) this.#cut();
+    this.#allowedBytes = Math.max(this.#allowedBytes, bytesRead + overheadBytes.perCheck);
+    if (bytesRead > this.#readBytes) {
+      [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
+    }
+    this.#probe(nowMillis);
+  }
+
+  /** After some errors of a client, nghttp2 sends GOAWAY, and Node stops reading without any event.
+   * The socket would stay open for ever. Such a session does not write a PING any more. */
+  #probe(nowMillis: number): void {
+    const [socket, session] = [this.#socket, this.#session];
+    if (this.#probeWrittenBytes !== null) {
+      const { _handle: handle } = socket as { _handle?: { writeQueueSize: number } | null };
+      // A PING also waits behind bytes that the client has not read.
+      if (handle?.writeQueueSize) return;
+      if (socket.bytesWritten === this.#probeWrittenBytes) socket.destroy();
+      this.#probeWrittenBytes = null;
+    }
+    if (this.#probesLeft === 0 || session.destroyed || session.closed) return;
+    const silentMillis = nowMillis - this.#readAt;
+    if (silentMillis < Math.min(probeMillisMax, (nowMillis - this.#openedAt) / 2)) return;
+    this.#probesLeft -= 1;
+    this.#readBytes += pingBytes;
+    this.#probeWrittenBytes = socket.bytesWritten;
+    session.ping(() => {
+      this.#probesLeft = 0;
+    });
+  }
+
+  /** Sends GOAWAY, and closes the connection after what is queued. */
+  leave(): void {
+    const late = this.#deps.clock.after(lingerMillis, () => this.#socket.destroy());
+    this.#socket.once('close', () => late.cancel());
+    this.#session.close();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  /** For streams: the client has a reason to send this many bytes. */
+  allow(bytes: number): void {
+    this.#allowedBytes += bytes + overheadBytes.perPiece;
+  }
+
+  /** See `Http2Stream.widen`. */
+  widen(bytes: number): void {
+    if (bytes <= this.windowBytes || this.#session.destroyed) return;
+    this.windowBytes = bytes;
+    this.#session.settings({ initialWindowSize: bytes });
+  }
+
+  /** For streams: runs the handler of an event. */
+  guard(handle: () => void): void {
+    try {
+      handle();
+    } catch (error) {
+      this.#deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+      this.#socket.destroy();
+    }
+  }
+
+  #open(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, rawHeaders: string[]): void {
+    const { clock, call, request } = this.#deps;
+    stream.on('error', nothing);
+    if (this.#socket.destroyed) return;
+    const openedAt = clock.monotonicMillis();
+    this.allow(rawHeaders.reduce((sum, { length }) => sum + length, 0));
+    // Unlike a reader, this does not resume the stream.
+    stream.prependListener('data', this.#count);
+    stream.on('close', () => {
+      if (stream.readableEnded && stream.headersSent) return;
+      // The rest of its window may be under way.
+      if (stream.readableDidRead || stream.headersSent) this.allow(this.windowBytes);
+      if (!stream.headersSent && clock.monotonicMillis() - openedAt < briefMillis) this.#reset();
+    });
+    if (isGrpc(headers as Headers)) {
+      new NodeStream(this, stream, headers as Headers, rawHeaders).listen(call);
+      return;
+    }
+    // The checks of the host are those of HTTP/1.1.
+    headers.host = headers[':authority'] ?? headers.host;
+    // The body is read only when the request has its turn.
+    if (!stream.endAfterHeaders) this.allow(this.windowBytes);
+    stream.once('finish', () => closeEarly(stream));
+    request(
+      new Http2ServerRequest(stream, headers, {}, rawHeaders),
+      new Http2ServerResponse(stream),
+    );
+  }
+
+  readonly #count = ({ length }: Uint8Array): void => {
+    this.allow(length);
+    if (length >= tinyBytes) this.#tinyPieces = Math.max(0, this.#tinyPieces - 1);
+    else if (++this.#tinyPieces === tinyPiecesMax) this.#cut();
+  };
+
+  #reset(): void {
+    if (this.#session.destroyed) return;
+    if (this.#resets.has(1)) this.#resets.spend(1);
+    else this.#cut();
+  }
+
+  /** Ends it at once, as a flood. Its client may not read a reason, and would go on sending. */
+  #cut(): void {
+    this.#socket.emit('flood');
+    this.#socket.destroy();
+  }
+}
+
+/** The response is complete, so we do not need the rest of the request (RFC 9113, section 8.1). */
+function closeEarly(stream: ServerHttp2Stream): void {
+  if (stream.readableEnded) return;
+  // Node sends trailers in the next turn. It keeps a stream until all its data was read.
+  setImmediate(() => setImmediate(() => stream.resume().close()));
+}
+
+/** A stream of Node, with one write in progress at a time. */
+class NodeStream implements Http2Stream {
+  readonly headers: Headers;
+  readonly rawHeaders: readonly string[];
+  readonly #session: Http2Session;
+  readonly #stream: ServerHttp2Stream;
+  #listener: StreamListener | null = null;
+  readonly #unsent = new Queue<Uint8Array>();
+  #isWriting = false;
+  #trailers: Headers | null = null;
+
+  constructor(
+    session: Http2Session,
+    stream: ServerHttp2Stream,
+    headers: Headers,
+    rawHeaders: readonly string[],
+  ) {
+    this.#session = session;
+    this.#stream = stream;
+    this.headers = headers;
+    this.rawHeaders = rawHeaders;
+  }
+
+  get #isClosed(): boolean {
+    return this.#stream.closed || this.#stream.destroyed;
+  }
+
+  listen(open: (stream: Http2Stream) => StreamListener): void {
+    const [session, stream, listener] = [this.#session, this.#stream, open(this)];
+    this.#listener = listener;
+    stream.on('data', (bytes: Uint8Array) => session.guard(() => listener.data(bytes)));
+    // Node also ends the body of a request that was cancelled.
+    stream.on('end', () => this.#isClosed || session.guard(() => listener.ended()));
+    stream.on('close', () => session.guard(() => listener.closed()));
+  }
+
+  respond(headers: Headers, isLast: boolean): void {
+    if (this.#isClosed) return;
+    const options = { endStream: isLast, waitForTrailers: !isLast, sendDate: false };
+    this.#session.guard(() => this.#stream.respond(headers, options));
+    if (isLast) closeEarly(this.#stream);
+  }
+
+  send(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length; at += writeBytesMax) {
+      const isWhole = bytes.length <= writeBytesMax;
+      this.#unsent.push(isWhole ? bytes : bytes.subarray(at, at + writeBytesMax));
+    }
+    if (!this.#isWriting) this.#write();
+  }
+
+  end(trailers: Headers): void {
+    this.#trailers = trailers;
+    if (this.#unsent.length === 0) this.#finish();
+  }
+
+  /** With `pause`, Node would buffer the rest of the window where no budget sees it. So that is
+   * passed on, and Node is only told that the stream is full. */
+  setPaused(isPaused: boolean): void {
+    const stream = this.#stream;
+    const { push } = Readable.prototype;
+    if (isPaused) {
+      stream.push = (bytes: Uint8Array | null): boolean => {
+        if (bytes === null) push.call(stream, null);
+        else stream.emit('data', bytes);
+        return false;
+      };
+      return;
+    }
+    stream.push = push;
+    // Completes the read in progress, so that the stream begins the next one.
+    if (stream.readable && !stream.state.remoteClose) stream.push(Buffer.alloc(0));
+  }
+
+  widen(bytes: number): void {
+    this.#session.widen(bytes);
+  }
+
+  #write(): void {
+    const unsent = this.#unsent;
+    if (unsent.length === 0 || this.#isClosed) return;
+    const parts: Uint8Array[] = [];
+    let length = 0;
+    while (unsent.length > 0 && length + (unsent.at(0) as Uint8Array).length <= writeBytesMax) {
+      length += (unsent.at(0) as Uint8Array).length;
+      parts.push(unsent.shift() as Uint8Array);
+    }
+    this.#isWriting = true;
+    this.#session.allow(length >> 6);
+    this.#stream.write(joinBytes(parts), () => {
+      this.#isWriting = false;
+      this.#write();
+      if (!this.#isClosed) this.#session.guard(() => this.#listener?.sent(length));
+    });
+    if (this.#trailers !== null && unsent.length === 0) this.#finish();
+  }
+
+  #finish(): void {
+    const stream = this.#stream;
+    if (this.#isClosed) return;
+    stream.once('wantTrailers', () => {
+      this.#session.guard(() => stream.sendTrailers(this.#trailers as Headers));
+      closeEarly(stream);
+    });
+    stream.end();
+  }
+}

@@ -1,0 +1,277 @@
+/**
+ * Splits the body of a gRPC request into messages, and admits each before it is read.
+ * Source: docs/adr/0133.
+ *
+ * Invariants: a large message is neither unpacked nor decoded before its sender has logged in, and
+ * its memory is reserved. All bytes that wait are counted in the account of the connection.
+ */
+
+import { type Account, smallMessageBytes } from '../base/client-memory.js';
+import { joinBytes } from '../base/join-bytes.js';
+import { type GrpcError, GrpcFailure, statusCode } from './grpc-status.js';
+import type { Http2Stream } from './http2-stream.js';
+import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
+import { decodeRequest, ProtobufError } from './protobuf.js';
+
+/** Size of the compression flag and the length before each message, bytes. */
+export const prefixBytes = 5;
+
+/** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
+const partCost = 200;
+const copiedBytesMax = 8192;
+
+/** A byte of a hostile message takes this many when it is decoded: two can become an object. */
+const decodedFactor = 50;
+
+/** The window of a client that has logged in, bytes. Each of its calls can make us keep that much.
+ * A method with its own limit for messages has one call for a whole connection. */
+const windowBytes = { usual: 256 * 1024, ownLimit: 2 * 1024 * 1024 };
+
+/** What a reader works with. */
+export interface MessageReaderDeps {
+  readonly stream: Http2Stream;
+  readonly account: Account;
+  readonly method: Method;
+  readonly call: Call<never>;
+  readonly receiver: MessageReceiver<never>;
+  /** Largest message, bytes. */
+  readonly bytesMax: number;
+  /** Decompresses gzip; null when the result is larger than allowed or the input is malformed. */
+  readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
+}
+
+/** Reads the messages of one call. */
+export class MessageReader {
+  readonly #deps: MessageReaderDeps;
+  /** The received bytes that are not processed yet. */
+  #parts: Uint8Array[] = [];
+  #length = 0;
+  /** The last bytes have arrived, and the receiver does not know it yet. */
+  #isComplete = false;
+  #isPaused = false;
+  #isReading = false;
+  #isStreamPaused = false;
+  #hasLogin = false;
+  /** Ends the wait for memory or for the check of a login; null: there is none. */
+  #stopWaiting: (() => void) | null = null;
+  /** What the account has for it: for the large message that was admitted, and for all else. */
+  #reservedBytes = 0;
+  #keptBytes = 0;
+  /** The estimated memory of the last message, if that came without a login. */
+  #decodedBytes = 0;
+
+  constructor(deps: MessageReaderDeps) {
+    this.#deps = deps;
+  }
+
+  /** See `Call.isReceiving`. */
+  get isReceiving(): boolean {
+    return this.#length > 0;
+  }
+
+  data(bytes: Uint8Array): void {
+    if (this.#deps.call.isOver || bytes.length === 0) return;
+    this.#parts.push(bytes);
+    this.#length += bytes.length;
+    if (this.#reservedBytes > 0) this.#deps.account.progress(bytes.length);
+    this.#deliver();
+    // A small part that stays must not keep all that the socket has read with it.
+    const last = this.#parts.at(-1);
+    if (last === undefined || last.length >= copiedBytesMax) return;
+    this.#parts[this.#parts.length - 1] = new Uint8Array(last);
+  }
+
+  ended(): void {
+    this.#isComplete = true;
+    this.#deliver();
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#deliver();
+  }
+
+  /** Frees its memory. The call needs its requests no more. */
+  close(): void {
+    this.#stopWaiting?.();
+    // What still arrives is dropped.
+    if (this.#isStreamPaused) this.#deps.stream.setPaused(false);
+    this.#parts = [];
+    this.#length = 0;
+    this.#release();
+    this.#deps.account.keep(-this.#keptBytes);
+    this.#keptBytes = 0;
+  }
+
+  get #mayRead(): boolean {
+    return !this.#isPaused && this.#stopWaiting === null && !this.#deps.call.isOver;
+  }
+
+  #deliver(): void {
+    // A receiver may pause and resume while it handles a message.
+    if (this.#isReading) return;
+    const { call, receiver } = this.#deps;
+    this.#isReading = true;
+    try {
+      this.#lookForLogin();
+      while (this.#length >= prefixBytes && this.#mayRead && this.#readMessage());
+      if (this.#isComplete && this.#mayRead) {
+        this.#isComplete = false;
+        if (this.#length > 0) throw failure(statusCode.internal, 'the last message is cut off');
+        receiver.ended();
+      }
+      if (!call.isOver) this.#account();
+    } catch (error) {
+      if (!(error instanceof GrpcFailure)) throw error;
+      this.#fail(error.error);
+    } finally {
+      this.#isReading = false;
+    }
+  }
+
+  #lookForLogin(): void {
+    const { stream, account, method, call, receiver } = this.#deps;
+    if (this.#hasLogin) return;
+    if (!account.isAuthenticated && method.login?.isValid(call, receiver) !== true) return;
+    this.#hasLogin = true;
+    this.#decodedBytes = 0;
+    account.authenticate();
+    stream.widen(method.requestBytesMax ? windowBytes.ownLimit : windowBytes.usual);
+  }
+
+  /** Stops a client whose bytes would only pile up, and counts them. */
+  #account(): void {
+    const { stream, account } = this.#deps;
+    const waiting = Math.max(0, this.#length - this.#reservedBytes);
+    const isPaused = !this.#mayRead && !this.#isComplete && waiting > smallMessageBytes;
+    if (isPaused !== this.#isStreamPaused) stream.setPaused(isPaused);
+    this.#isStreamPaused = isPaused;
+    const bytes = waiting + this.#parts.length * partCost + this.#decodedBytes;
+    if (!account.keep(bytes - this.#keptBytes)) throw new GrpcFailure(noMemory);
+    this.#keptBytes = bytes;
+  }
+
+  /** Passes the next message on. @returns false: it has to wait */
+  #readMessage(): boolean {
+    const { account, method, bytesMax, gunzip } = this.#deps;
+    const first = this.#parts[0] as Uint8Array;
+    const start = first.length >= prefixBytes ? first : this.#joined();
+    const length = messageLength(start);
+    if (length > bytesMax) {
+      const message = `grpc: received message larger than max (${length} vs. ${bytesMax})`;
+      throw failure(statusCode.resourceExhausted, message);
+    }
+    const end = prefixBytes + length;
+    const isPacked = start[0] === 1;
+    const isWhole = this.#length >= end;
+    const plainBytes = isPacked && isWhole ? unpackedLength(this.#joined(), end) : length;
+    if (plainBytes > bytesMax) throw badlyPacked();
+    const needed = Math.max(length, plainBytes);
+    if ((needed > smallMessageBytes && !this.#admit(needed)) || !isWhole) return false;
+    if ('handle' in method) {
+      if (this.#length > end) throw failure(statusCode.internal, 'a call with several requests');
+      // Decoded, it would take far more memory while its client delays the end.
+      if (!this.#isComplete) return false;
+    }
+    // A client that does not read its replies gets no more of them.
+    if (this.#reservedBytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
+    const all = this.#joined();
+    const bytes = all.subarray(prefixBytes, end);
+    const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
+    if (plain === null || plain.length > bytesMax) throw badlyPacked();
+    this.#length -= end;
+    this.#parts = this.#length === 0 ? [] : [all.subarray(end)];
+    this.#pass(plain);
+    return true;
+  }
+
+  #pass(bytes: Uint8Array): void {
+    const { method, receiver } = this.#deps;
+    if (!this.#hasLogin) {
+      this.#decodedBytes = bytes.length * decodedFactor;
+      this.#account();
+    }
+    // The only request of a call stays in memory until it is answered. A stream pauses itself.
+    this.#release('handle' in method ? Math.min(bytes.length, this.#reservedBytes) : 0);
+    let value: never;
+    try {
+      value = decodeRequest(method.request, bytes) as never;
+    } catch (error) {
+      if (!(error instanceof ProtobufError)) throw error;
+      const message = `grpc: error unmarshalling request: ${error.message}`;
+      throw new GrpcFailure(
+        method.malformed?.(error.message) ?? { code: statusCode.internal, message },
+      );
+    }
+    receiver.message(value);
+  }
+
+  /** Reserves the memory of a large message. @returns false: it has to wait */
+  #admit(bytes: number): boolean {
+    const { account, method, call, receiver } = this.#deps;
+    if (this.#reservedBytes >= bytes) return true;
+    this.#release();
+    if (method.login?.isValid(call, receiver) !== true) {
+      this.#stopWaiting = () => undefined;
+      checkLogin(method, call, receiver, (error) => {
+        if (error === null) this.#resume();
+        else this.#fail(error);
+      });
+      return this.#mayRead && this.#admit(bytes);
+    }
+    if (!account.hasRoom(bytes)) return this.#waitForRoom(bytes);
+    this.#reservedBytes = bytes;
+    account.hold(bytes);
+    return true;
+  }
+
+  #waitForRoom(bytes: number): false {
+    this.#stopWaiting = this.#deps.account.wait(bytes, () => this.#resume());
+    return false;
+  }
+
+  #resume(): void {
+    this.#stopWaiting = null;
+    this.#deliver();
+  }
+
+  /** @param left what stays reserved */
+  #release(left = 0): void {
+    this.#deps.account.hold(left - this.#reservedBytes);
+    this.#reservedBytes = left;
+  }
+
+  /** All received bytes that are not processed yet, in one piece. */
+  #joined(): Uint8Array {
+    const all = joinBytes(this.#parts);
+    this.#parts = [all];
+    return all;
+  }
+
+  #fail(error: GrpcError): void {
+    const { call, receiver } = this.#deps;
+    if (call.isOver) return;
+    call.fail(error);
+    receiver.cancelled();
+  }
+}
+
+function failure(code: number, message: string): GrpcFailure {
+  return new GrpcFailure({ code, message });
+}
+
+function badlyPacked(): GrpcFailure {
+  const message = 'grpc: a compressed message is malformed or too large';
+  return failure(statusCode.resourceExhausted, message);
+}
+
+/** What the last four bytes of gzip announce (RFC 1952). No more than that is unpacked. */
+function unpackedLength(bytes: Uint8Array, end: number): number {
+  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(end - 4, true);
+}
+
+function messageLength(bytes: Uint8Array): number {
+  let length = 0;
+  for (let i = 1; i < prefixBytes; i++) length = length * 256 + (bytes[i] as number);
+  return length;
+}

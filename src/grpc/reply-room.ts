@@ -1,0 +1,80 @@
+/**
+ * Decides when a call may produce its replies, by gRPC or as JSON. Source: docs/adr/0133.
+ *
+ * The size of a reply is known only when it is there, and thousands of reads may be under way by
+ * then (CVE-2019-9517). So a reply without room is dropped, and its read is repeated when there is
+ * room for that size.
+ */
+
+import { type Account, smallMessageBytes } from '../base/client-memory.js';
+import { type GrpcError, GrpcFailure } from './grpc-status.js';
+import { noMemory } from './methods.js';
+
+/** The room for the replies of one call. */
+export class ReplyRoom {
+  /** Serves the request again; null: that is not possible. It may throw GrpcFailure. */
+  repeat: (() => void) | null = null;
+  readonly #account: Account;
+  readonly #fail: (error: GrpcError) => void;
+  #reservedBytes = 0;
+  #stopWaiting: (() => void) | null = null;
+
+  constructor(account: Account, fail: (error: GrpcError) => void) {
+    this.#account = account;
+    this.#fail = fail;
+  }
+
+  /** See `Call.mustWait`. */
+  mustWait(drained: () => void): boolean {
+    if (this.#account.hasRoom()) return false;
+    this.#stopWaiting ??= this.#account.wait(undefined, () => {
+      this.#stopWaiting = null;
+      drained();
+    });
+    return true;
+  }
+
+  /** Whether the only reply may be sent now. If not, the call is repeated later, or has failed. */
+  admits(bytes: number): boolean {
+    const account = this.#account;
+    // Small replies, such as those of writes, are limited by the number of calls.
+    const isPaid = bytes <= this.#reservedBytes + smallMessageBytes;
+    this.close();
+    if (isPaid || account.hasRoom(bytes)) return true;
+    if (this.repeat === null) {
+      if (account.mayExceed(bytes)) return true;
+      this.#fail(noMemory);
+    } else this.reserve(bytes, () => this.retry());
+    return false;
+  }
+
+  /** Holds memory until the reply is there, as soon as there is room. */
+  reserve(bytes: number, reserved: () => void): void {
+    const hold = (): void => {
+      this.#stopWaiting = null;
+      this.#reservedBytes = bytes;
+      this.#account.hold(bytes);
+      reserved();
+    };
+    if (this.#account.hasRoom(bytes)) hold();
+    else this.#stopWaiting = this.#account.wait(bytes, hold);
+  }
+
+  /** Ends its wait, and frees its memory. */
+  close(): void {
+    this.#stopWaiting?.();
+    this.#stopWaiting = null;
+    this.#account.hold(-this.#reservedBytes);
+    this.#reservedBytes = 0;
+  }
+
+  /** Serves the request again. */
+  retry(): void {
+    try {
+      this.repeat?.();
+    } catch (error) {
+      if (!(error instanceof GrpcFailure)) throw error;
+      this.#fail(error.error);
+    }
+  }
+}

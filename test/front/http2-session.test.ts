@@ -1,0 +1,202 @@
+/**
+ * Connections of HTTP/2: inside any TLS, when their server leaves, and with JSON, metrics and the
+ * console.
+ */
+
+import { once } from 'node:events';
+import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2';
+import { type AddressInfo, createConnection } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { setTimeout } from 'node:timers/promises';
+import { connect as connectTls, createServer as listenTls } from 'node:tls';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { ClientMemory } from '../../src/base/client-memory.js';
+import { silentLog } from '../../src/base/log.js';
+import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
+import { PutRequest } from '../../src/generated/etcdserverpb/kv.js';
+import type { Call, Method } from '../../src/grpc/methods.js';
+import { encode } from '../../src/grpc/protobuf.js';
+import type { ReplicaApi } from '../../src/replica/api.js';
+import { nodeLogins } from '../../src/server/auth/node-logins.js';
+import { createServer } from '../../src/server/embed.js';
+import { nodeClock } from '../../src/transport/api/node-clock.js';
+import {
+  clientProtocol,
+  clientTls,
+  offerOf,
+} from '../../src/transport/clients/client-encryption.js';
+import { portOf } from '../../src/wire/bytes/addresses.js';
+import { within } from '../process/servers.js';
+import { withFolder } from '../server/with-folder.js';
+import { frame, frameType, preface, u32 } from './http2-frames.js';
+
+/** Runs a test with a client that has offered both versions of HTTP. */
+function withSession(run: (session: ClientHttp2Session) => Promise<void>): Promise<void> {
+  return withFolder(async (data) => {
+    await using server = await createServer({ listen: ':0', data, mdns: false, autoTls: true });
+    const port = portOf(server.addresses[0] as string);
+    const offer = { ALPNProtocols: ['h2', 'http/1.1'], rejectUnauthorized: false };
+    const socket = connectTls({ host: '127.0.0.1', port, ...offer });
+    await once(socket, 'secureConnect');
+    const session = connect(`https://127.0.0.1:${port}`, { createConnection: () => socket });
+    try {
+      assert.is(socket.alpnProtocol, 'h2');
+      await run(session);
+    } finally {
+      session.destroy();
+    }
+  });
+}
+
+async function open(session: ClientHttp2Session, headers: OutgoingHttpHeaders, body?: string) {
+  const stream = session.request(headers, { endStream: false }).end(body);
+  const [{ ':status': status }] = await once(stream, 'response');
+  return { status, stream };
+}
+
+const post = (path: string) => ({ ':method': 'POST', ':path': path });
+
+test('requests and answers of any size pass, and so do the checks of HTTP/1.1', () =>
+  withSession(async (session) => {
+    const value = 'v'.repeat(900_000);
+    const put = await open(session, post('/v1/put?text'), JSON.stringify({ key: 'k', value }));
+    assert.is(put.status, 200, await text(put.stream));
+    const got = await open(session, post('/v1/get?text'), '{"key":"k"}');
+    assert.ok((await text(got.stream)).includes(`"${value}"`));
+    const smuggled = 'POST /v1/delete?text HTTP/1.1\r\nhost: localhost\r\n\r\n';
+    const rows: readonly (readonly [OutgoingHttpHeaders, number, string?])[] = [
+      [{ ':path': '/' }, 200],
+      [{ ':path': '/metrics', ':method': 'HEAD' }, 200],
+      [{ ':path': '/version' }, 200, smuggled],
+      [{ ':path': '/version', ':authority': 'other.example' }, 403],
+      [{ ':path': '/version', origin: 'https://other.example' }, 403],
+      [{ ':path': '/version', trailer: 'x', 'content-length': '0' }, 200],
+      [{ ':path': '/nothing' }, 404],
+    ];
+    for (const [headers, wanted, body] of rows) {
+      const { status, stream } = await open(session, headers, body);
+      await text(stream);
+      assert.is(status, wanted, JSON.stringify(headers));
+    }
+  }));
+
+test('streams get their events, and end with their requests', () =>
+  withSession(async (session) => {
+    const put = async (): Promise<number> => {
+      const { status, stream } = await open(session, post('/v1/put?text'), '{"key":"k"}');
+      await text(stream);
+      return status;
+    };
+    await put();
+    const watch = () => open(session, post('/v1/watch?text'), '{"key":"k","from_revision":2}');
+    const first = await watch();
+    const others = await Promise.all(Array.from({ length: 255 }, watch));
+    for (const { stream } of others) stream.close(8);
+    await Promise.all(others.map(({ stream }) => once(stream.resume(), 'close')));
+    await new Promise((pong) => session.ping(pong));
+    assert.is(await put(), 200);
+    let events = '';
+    for await (const part of first.stream) {
+      events += part;
+      if (/"revision":"?3/.test(events)) return;
+    }
+    assert.unreachable(events);
+  }));
+
+test('a connection is closed after an error that Node does not report, but not for its silence', () =>
+  withFolder(async (data) => {
+    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    const dial = (...frames: Uint8Array[]) => {
+      const socket = createConnection(portOf(server.addresses[0] as string), '127.0.0.1');
+      socket.write(
+        Buffer.concat([Buffer.from(preface), frame(frameType.settings, 0, 0), ...frames]),
+      );
+      return socket.resume();
+    };
+    const silent = dial();
+    // Data on a stream that was not opened.
+    const wrong = dial(frame(frameType.data, 0, 5, [0]));
+    await within(20_000, 'the end', once(wrong, 'close'));
+    await setTimeout(600);
+    assert.not(silent.destroyed);
+    silent.destroy();
+  }));
+
+/** A call of a method with many requests, inside TLS as the library makes it. */
+async function streamCall() {
+  const seen = { call: null as Call<PutRequest> | null, bytes: 0 };
+  const Stream: Method = {
+    request: PutRequest,
+    response: PutRequest,
+    login: { isValid: () => true, check: () => undefined },
+    open: (call) => {
+      seen.call = call as Call<PutRequest>;
+      call.send({} as never);
+      return {
+        message: ({ value }: PutRequest) => {
+          seen.bytes += value.length;
+        },
+        ended: () => call.end(),
+        cancelled: () => undefined,
+      };
+    },
+  };
+  const shared = { clock: nodeClock, log: silentLog };
+  const memory = new ClientMemory(nodeClock);
+  const front = new GrpcFront({
+    ...{ ...shared, memory, hostNames: [] },
+    logins: nodeLogins({ tokenTtl: 1, bcryptCost: 4 }, shared),
+    apis: () => [{ services: { t: { Stream } }, jsonPaths: {}, isStrict: false }],
+  });
+  front.serve({ readKeys: () => undefined } as unknown as ReplicaApi);
+  const [tls, offer] = [{ ...clientTls, ALPNProtocols: [clientProtocol] }, offerOf(null)];
+  const listener = listenTls({ ...tls, pskCallback: () => offer.psk }, (socket) => {
+    front.accept(socket, { isOnThisHost: true, usesTls: true });
+    listener.close();
+  }).listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  const { port } = listener.address() as AddressInfo;
+  const own = { pskCallback: () => offer, checkServerIdentity: () => undefined };
+  const socket = connectTls({ host: '127.0.0.1', port, ...tls, ...own });
+  await once(socket, 'secureConnect');
+  assert.is(socket.alpnProtocol, clientProtocol);
+  const session = connect('http://quorate', { createConnection: () => socket });
+  const stream = session.request({ ...post('/t/Stream'), 'content-type': 'application/grpc' });
+  await once(stream, 'response');
+  return { front, memory, session, stream, seen, call: seen.call as Call<PutRequest> };
+}
+
+test('a paused call stops its client at its window, which is counted, and then goes on', async () => {
+  const { front, memory, stream, seen, call } = await streamCall();
+  try {
+    const message = encode(PutRequest, { value: new Uint8Array(100_000) });
+    call.setPaused(true);
+    for (let n = 0; n < 50; n++) stream.write(Buffer.from([0, ...u32(message.length), ...message]));
+    const trailers = once(stream.end().resume(), 'trailers');
+    while (memory.usage().used < 60_000) await setTimeout(10);
+    await setTimeout(200);
+    assert.ok(call.isReceiving && seen.bytes === 0 && memory.usage().used < 400_000);
+    call.setPaused(false);
+    const [{ 'grpc-status': status }] = await within(20_000, 'the end', trailers);
+    assert.equal([status, seen.bytes], ['0', 5_000_000]);
+  } finally {
+    front.leave();
+  }
+});
+
+test('a server that leaves sends GOAWAY, and what was queued, and then closes', async () => {
+  const { front, memory, session, stream, call } = await streamCall();
+  const events = [once(session, 'goaway'), once(stream, 'trailers'), once(session, 'close')];
+  call.send({ value: new Uint8Array(500_000) });
+  front.leave();
+  let bytes = 0;
+  stream.on('data', (part) => {
+    bytes += part.length;
+  });
+  const [goAway, trailers] = await within(20_000, 'the end', Promise.all(events));
+  assert.equal([goAway?.[0], trailers?.[0]['grpc-status'], bytes > 500_000], [0, '14', true]);
+  while (memory.usage().used > 0) await setTimeout(10);
+});
+
+test.run();
