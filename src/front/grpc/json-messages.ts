@@ -81,6 +81,9 @@ function standardText({ name, scalar }: DescField, text: string, style: JsonStyl
     if (/^[\w+/-]*={0,2}$/.test(text) && text.replace(/=+$/, '').length % 4 !== 1) return text;
     throw new Error(`${name} is not base64: encode it, or add ?text to the path`);
   }
+  if (scalar === ScalarType.STRING && /\p{Surrogate}/u.test(text)) {
+    throw new Error(`invalid value for ${name}: it has half of a surrogate pair`);
+  }
   const is64Bits = scalar === ScalarType.INT64 || scalar === ScalarType.UINT64;
   // As in etcd, no leading zero: it may be an id that was copied from a command, in hexadecimal.
   if (!is64Bits) return text;
