@@ -204,7 +204,7 @@ export const zooKeeperRequests: Readonly<
   checkWatches: ['nothing', { path, type: 3 }],
   removeWatches: ['nothing', { path, type: 3 }],
   getEphemerals: isFree,
-  sync: isFree,
+  sync: ['a login', { path }],
   ping: isFree,
   whoAmI: isFree,
   auth: ['nothing', { scheme: 'digest', data: 'any:password' }],

@@ -130,7 +130,7 @@ const makeRoot = batched(1, 'changeAuth', { change: { $case: 'grantRole', value:
 const inSession = (session: number) => ({ ...makeRoot, id: 2, session, sequence: 1 });
 const setPolicy = batched(3, 'setPolicy', { text: 'voters=1' });
 
-test('after its start, a server passes on no change of a batch unchecked, and no read', async () => {
+test('after a start, a server passes on no change of a batch unchecked, and no read', async () => {
   const cluster = new Cluster();
   cluster.log.push(enable);
   const started = (): Gate => {

@@ -104,7 +104,7 @@ test('streams get their events, and end with their requests', () =>
     assert.unreachable(events);
   }));
 
-test('a connection is closed after an error that Node does not report, but not for its silence', () =>
+test('a connection is closed after an error that Node does not report, but not for silence', () =>
   withFolder(async (data) => {
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const dial = (...frames: Uint8Array[]) => {
@@ -167,7 +167,7 @@ async function streamCall() {
   return { front, memory, session, stream, seen, call: seen.call as Call<PutRequest> };
 }
 
-test('a paused call stops its client at its window, which is counted, and then goes on', async () => {
+test('a paused call stops its client at its window, which is counted, and goes on', async () => {
   const { front, memory, stream, seen, call } = await streamCall();
   try {
     const message = encode(PutRequest, { value: new Uint8Array(100_000) });

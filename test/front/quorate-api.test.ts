@@ -170,6 +170,15 @@ test('a page of keys fits a client with default settings', async () => {
   assert.equal([keys.length, more], [1, true]);
 });
 
+test('the next page can be read after a compaction', async () => {
+  const range = { key: bytes('page/'), prefix: true };
+  const { revision } = await client.call('Get', range);
+  await client.call('Delete', range);
+  await client.call('Compact', { revision: revision + 1 });
+  const { keys } = await client.call('Get', { ...range, after: bytes('page/a'), revision });
+  assert.is(String(keys[0].key), 'page/b');
+});
+
 test('keys are written on conditions, read in pages and watched', async () => {
   const prefix = { key: bytes('k/'), prefix: true };
   const watch = client.listen('Watch', prefix)[Symbol.asyncIterator]();

@@ -307,7 +307,7 @@ test('each method that would keep a text or pass it on rejects one that is too l
   ]) {
     const { error } = await line.ask(one);
     assert.is(error?.code, 'BAD_REQUEST', one.method);
-    assert.match(error?.message ?? '', /^\w+ has at most \d+ bytes$/, one.method);
+    assert.match(error?.message ?? '', /^[\w ]+ (has at most|1 to) \d+ bytes$/, one.method);
   }
 });
 

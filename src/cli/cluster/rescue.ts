@@ -28,7 +28,8 @@ interface RescueOptions extends GlobalOptions {
 /** Adds the command. */
 export function addRescue(members: Command): void {
   members
-    .command('rescue')
+    .command('force-new-cluster')
+    .alias('rescue')
     .description('rebuild a cluster that has permanently lost its majority')
     .requiredOption('--data <dir>', 'data folder of a stopped voter', readName)
     .option('--yes', 'do not ask for confirmation')

@@ -172,7 +172,7 @@ function pageOf(op: RangeOp, { after, bytesMax, singlePage }: v1.GetRequest): Ra
   return {
     ...(after.length === 0 ? op : rangeAfter(op, after)),
     ...((isNext || !singlePage) && { page: isNext ? 'next' : 'first' }),
-    ...(local.bytesMax < keyAnswerBytesMax && { local }),
+    ...(local.bytesMax < keyAnswerBytesMax && { local: { ...local, needsHold: true } }),
   };
 }
 

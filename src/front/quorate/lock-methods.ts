@@ -66,7 +66,7 @@ export function lockMethods(backend: Backend) {
     unlock: writing({
       order: (fence) =>
         fenced({ op: 'deleteRange', key: fence.key, end: null, prevKv: false }, claimOf(fence)),
-      response: () => ({}),
+      response: (reply) => expect(reply, 'txn'),
     }),
 
     proclaim: writing({

@@ -162,6 +162,8 @@ export interface LocalRange {
   readonly bytesMax: number;
   /** So many changes of the revision after `revision` count too. */
   readonly changes: number;
+  /** The server holds the revision for the next page. @default the reader holds it itself */
+  readonly needsHold?: boolean;
 }
 
 /** A condition of a transaction: every key of the range must meet it. If the range has no keys,

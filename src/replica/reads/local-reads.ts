@@ -149,7 +149,8 @@ export class LocalReads implements Pick<ReplicaApi, Reading> {
           return answer({ ok: false, error: result });
         }
         assert(result.kind === 'range' || result.kind === 'txn', 'a question writes nothing');
-        if (op.op === 'range' && op.page && !op.local && result.kind === 'range' && result.more) {
+        const isPage = op.op === 'range' && op.page && (!op.local || op.local.needsHold);
+        if (isPage && result.kind === 'range' && result.more) {
           holds.renew((op.revision || revision) + 1);
         }
         answer({ ok: true, value: { revision, result } });
