@@ -60,7 +60,7 @@ const refused: Readonly<Record<string, string>> = {
   // Their names in the configuration file.
   'allowed-hostname': ownAuthority,
   'allowed-cn': ownAuthority,
-  'force-new-cluster': 'use quorate members rescue',
+  'force-new-cluster': 'use quorate members force-new-cluster',
   discovery: 'list the members in initial-cluster',
   'discovery-srv': 'list the members in initial-cluster',
   'discovery-token': 'list the members in initial-cluster',

@@ -24,7 +24,7 @@ function at(line: string): readonly string[] {
 
 const places: readonly (readonly [string, readonly string[]])[] = [
   ['mem', ['members']],
-  ['members re', ['rescue', 'remove']],
+  ['members re', ['remove']],
   ['members remove --fo', ['--force']],
   ['-t db1 --json members pl', ['plan']],
   ['--timeout members mem', ['members']],
@@ -139,7 +139,7 @@ testWith(tool('fish', 'shells'))(
     const found = out.trim().split('\n');
     assert.equal(
       found.map((line) => line.split('\t')[0]),
-      ['remove', 'rescue', 'a folder/', 'a secret.key', 'a folder/'],
+      ['remove', 'a folder/', 'a secret.key', 'a folder/'],
     );
   },
 );

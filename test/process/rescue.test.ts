@@ -24,7 +24,15 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
     const [first, second, last] = servers.all as [ServerProcess, ServerProcess, ServerProcess];
     const old = await statusAt(last.address);
     const rescue = (...words: string[]) => {
-      return quorate(['members', 'rescue', '--data', last.data, '--timeout', '1s', ...words]);
+      return quorate([
+        'members',
+        'force-new-cluster',
+        '--data',
+        last.data,
+        '--timeout',
+        '1s',
+        ...words,
+      ]);
     };
     const running = await rescue('--yes');
     assert.is(running.code, 1);

@@ -117,7 +117,7 @@ test('what would be less safe than etcd, or would hide its data, is refused', ()
     ['--listen-peer-urls https://10.0.0.1:2380', /QUORATE_SECRET_FILE/],
     ['--client-crl-file revoked.crl', /client-crl-file is not supported/],
     [`--config-file ${folder}/names.yaml`, /allowed-cn is not supported/],
-    ['--force-new-cluster', /quorate members rescue/],
+    ['--force-new-cluster', /quorate members force-new-cluster/],
     [`${tls} --client-cert-auth`, /needs trusted-ca-file/],
     [`${tls} --trusted-ca-file ca`, /write https/],
     ['--listen-client-urls https://localhost:2379', /needs cert-file/],

@@ -1,7 +1,8 @@
 /**
- * `quorate members rescue`: rebuilds a cluster that has permanently lost its majority, from the
- * data folder of a stopped voter. It asks all servers that answer, and shows what may be lost. It
- * changes nothing without confirmation: `--yes`, or the cluster's name typed on a terminal.
+ * `quorate members force-new-cluster`: rebuilds a cluster that has permanently lost its majority,
+ * from the data folder of a stopped voter. It asks all servers that answer, and shows what may be
+ * lost. It changes nothing without confirmation: `--yes`, or the cluster's name typed on a
+ * terminal.
  */
 
 import type { Command } from 'commander';
@@ -45,8 +46,8 @@ The command first asks the other servers, at the addresses in the data folder an
 advanced log. The old data is kept in a subfolder.
 
 Examples:
-  quorate members rescue --data data/server3
-  quorate members rescue --data data/server3 -t 10.0.0.4:5555 --yes`;
+  quorate members force-new-cluster --data data/server3
+  quorate members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes`;
 
 async function rescue(options: RescueOptions): Promise<void> {
   const { openSurvivor } = await import('../../server/offline/rescue.js');

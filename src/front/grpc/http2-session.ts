@@ -62,7 +62,8 @@ const tinyBytes = 5;
  * measure the network by a PING. */
 const overheadBytes = { perCheck: 64 * 1024, perPiece: 256 };
 
-/** A connection is probed when it has been silent for half of its age, or this long, milliseconds. */
+/** A connection is probed when it has been silent for half of its age, or this long,
+ * milliseconds. */
 const probeMillisMax = 10_000;
 
 /** The length of a PING, and of its answer, bytes. */
