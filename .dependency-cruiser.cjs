@@ -4,7 +4,7 @@
  * Imports of types count like all others.
  */
 
-/** Packages of the libp2p family: for src/transport and nobody else. */
+/** Packages of the libp2p family: for src/p2p. */
 const libp2pFamily = [
   'libp2p',
   '@libp2p/[^/]+',
@@ -26,14 +26,14 @@ const commands =
 /** The bytes of the machine's kinds of state, for who speaks of them, and what is common to them. */
 const formats = 'machine/(?:formats|command-format|[a-z]+/[a-z]+-format)\\.ts';
 
-/** How bytes are read and written: a folder below all that uses it. */
-const byteFormats = 'wire/bytes/(?:byte-(?:reader|writer)|format|refusal-format|wire-error)\\.ts';
-
 /** The messages of quorate.v1, and their encoding. */
 const api = ['generated/quorate/', 'grpc/protobuf\\.ts'];
 
-/** What every front end may import. */
-const front = ['base/', 'wire/', commands, 'replica/api\\.ts', 'front/base/'];
+/** What all that serves clients may import. */
+const front = ['base/', 'encoding/', 'wire/', commands, 'replica/api\\.ts', 'api/base/'];
+
+/** Asks a server for its status without a whole client. */
+const dialer = 'client/link/client-dialer\\.ts';
 
 /** Imports that lead nowhere: a rule of their own speaks of them. */
 const unfound = ['unknown', 'undetermined'];
@@ -46,12 +46,13 @@ const unfound = ['unknown', 'undetermined'];
 const table = [
   // valibot, here and elsewhere: it has no dependencies, clock or I/O. docs/adr/0130.
   { name: 'base', from: 'base/', files: [], packages: ['valibot'] },
+  { name: 'encoding', from: 'encoding/', files: ['base/'], packages: ['valibot'] },
   { name: 'raft', from: 'raft/', files: ['base/'] },
   // sorted-btree: an ordered map without dependencies, a clock or I/O.
   {
     name: 'machine',
     from: 'machine/',
-    files: ['base/', 'raft/types\\.ts', byteFormats],
+    files: ['base/', 'raft/types\\.ts', 'encoding/'],
     packages: ['sorted-btree'],
   },
   { name: 'membership', from: 'membership/', files: ['base/', 'raft/types\\.ts'] },
@@ -60,6 +61,7 @@ const table = [
     from: 'wire/',
     files: [
       'base/',
+      'encoding/',
       'raft/',
       ...api,
       commands,
@@ -68,7 +70,6 @@ const table = [
       'membership/gossip/table\\.ts',
       'membership/planner/report\\.ts',
       'membership/bootstrap/(?:first|restored)-start\\.ts',
-      'transport/api/transport\\.ts',
     ],
     packages: ['valibot'],
   },
@@ -76,14 +77,14 @@ const table = [
     name: 'storage',
     from: 'storage/',
     except: 'storage/(?:disk/node-disk|folder/folder-lock|store/[^/]+)\\.ts',
-    files: ['base/', 'raft/types\\.ts', 'wire/'],
+    files: ['base/', 'encoding/', 'raft/types\\.ts', 'wire/'],
     packages: ['valibot'],
   },
   // Those that touch the system: the real disk, the lock on a data folder, and the store.
   {
     name: 'storage-node-disk',
     from: 'storage/disk/node-disk\\.ts',
-    files: ['base/', 'storage/', 'raft/types\\.ts', 'wire/'],
+    files: ['base/', 'storage/', 'encoding/', 'raft/types\\.ts', 'wire/'],
     node: ['fs'],
   },
   {
@@ -101,43 +102,57 @@ const table = [
     packages: ['esbuild'],
   },
   {
-    name: 'transport',
-    from: 'transport/',
-    files: ['base/', 'raft/types\\.ts', 'raft/messages\\.ts', 'wire/', 'grpc/'],
-    node: ['crypto', 'dgram', 'dns', 'dns/promises', 'http2', 'net', 'os', 'tls'],
+    name: 'network',
+    from: 'network/',
+    files: ['base/', 'encoding/', 'wire/'],
+    node: ['crypto', 'dgram', 'dns', 'dns/promises', 'net', 'os', 'tls'],
+    packages: ['@multiformats/multiaddr'],
+  },
+  {
+    name: 'p2p',
+    from: 'p2p/',
+    files: ['base/', 'encoding/', 'wire/', 'network/', 'listener/connections/'],
+    node: ['crypto', 'dgram', 'dns', 'dns/promises', 'net', 'os', 'tls'],
     // noble: the cipher of private networks (docs/operating.md).
     packages: [...libp2pFamily, '@noble/ciphers'],
   },
   { name: 'generated', from: 'generated/', files: [], packages: [protobuf] },
   { name: 'grpc', from: 'grpc/', files: ['base/', 'generated/'], packages: [protobuf] },
-  // wire: docs/adr/0007. Of storage and transport the ports alone.
+  // wire: docs/adr/0007. Of storage and the network, only the interfaces.
   {
     name: 'replica',
     from: 'replica/',
     files: [
       'base/',
+      'encoding/',
       'raft/',
       'machine/',
       'membership/',
       'wire/',
       'storage/(?:disk/disk|log/log-store|snapshots/snapshot-store)\\.ts',
-      'transport/api/transport\\.ts',
+      'network/transport\\.ts',
     ],
     // docs/adr/0067.
     packages: ['sorted-btree'],
   },
-  { name: 'front-base', from: 'front/base/', files: front },
+  { name: 'api-base', from: 'api/base/', files: [...front, 'grpc/'] },
   {
-    name: 'front-http',
-    from: 'front/http/',
+    name: 'listener-connections',
+    from: 'listener/connections/',
+    files: ['base/', 'encoding/', 'network/'],
+    node: ['crypto', 'net', 'tls'],
+  },
+  {
+    name: 'listener-metrics',
+    from: 'listener/metrics/',
     files: front,
     node: ['http', 'net'],
     packages: ['prom-client'],
   },
   // It searches the keys where they are stored: docs/adr/0084.
   {
-    name: 'front-console',
-    from: 'front/console/',
+    name: 'console-backend',
+    from: 'console/backend/',
     files: [
       ...front,
       'machine/commands/(?:byte-text|permission-names)\\.ts',
@@ -148,54 +163,53 @@ const table = [
   },
   // The page runs in a browser, and takes only types from the server.
   {
-    name: 'console',
-    from: 'console/',
+    name: 'console-page',
+    from: 'console/page/',
     // cluster-advice: docs/adr/0102.
     files: [
       'base/cluster-advice\\.ts',
-      'front/console/messages\\.ts',
+      'console/backend/messages\\.ts',
       'wire/client/client-messages\\.ts',
     ],
     packages: ['preact', 'uplot', 'diff'],
   },
   {
-    name: 'front-grpc',
-    from: 'front/grpc/',
+    name: 'listener-http',
+    from: 'listener/http/',
     files: [...front, 'grpc/'],
     node: ['http', 'http2', 'net', 'stream', 'zlib'],
     packages: [protobuf],
   },
   // The APIs know neither sockets nor Node: docs/adr/0070.
-  ...['etcd', 'quorate'].map((api) => ({
-    name: `front-${api}`,
-    from: `front/${api}/`,
+  ...['api/quorate', 'compat/etcd'].map((path) => ({
+    name: path.replace('/', '-'),
+    from: `${path}/`,
     files: [
       ...front,
       'generated/',
       'grpc/',
-      'front/grpc/(?:api|guarded-calls|lock-turn)\\.ts',
       'machine/commands/byte-(?:order|text)\\.ts',
-      'transport/api/transport\\.ts',
+      'network/transport\\.ts',
     ],
   })),
   // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0081.
   {
-    name: 'front-zookeeper',
-    from: 'front/zookeeper/',
+    name: 'compat-zookeeper',
+    from: 'compat/zookeeper/',
     files: [...front, 'machine/znodes/', 'machine/commands/byte-text\\.ts'],
   },
   {
     name: 'client',
     from: 'client/',
-    files: ['base/', 'wire/', ...api, commands, 'transport/'],
+    files: ['base/', 'encoding/', 'wire/', ...api, 'grpc/', commands, 'network/'],
+    node: ['crypto', 'http2', 'net', 'tls'],
     packages: ['valibot'],
   },
   {
     name: 'server',
     from: 'server/',
-    files: ['(?!client/|cli/|index\\.ts)'],
+    files: ['(?!client/|cli/|admin/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
-    // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
     // peculiar: docs/adr/0076. opentelemetry: docs/adr/0093. valibot: docs/adr/0130.
     packages: [
       '@opentelemetry/[^/]+',
@@ -204,9 +218,15 @@ const table = [
       'pino-pretty',
       'yaml',
       'valibot',
-      'it-pipe',
-      'sorted-btree',
     ],
+  },
+  {
+    name: 'admin',
+    from: 'admin/',
+    files: ['(?!client/|cli/|index\\.ts)', dialer],
+    node: ['[a-z0-9_/]+'],
+    // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
+    packages: ['it-pipe', 'sorted-btree'],
   },
   {
     name: 'cli',
@@ -216,6 +236,7 @@ const table = [
       'base/',
       'client/',
       'server/',
+      'admin/',
       'machine/commands/(?:auth-commands|permission-names)\\.ts',
     ],
     node: ['[a-z0-9_/]+'],
@@ -225,7 +246,7 @@ const table = [
   {
     name: 'cli-zookeeper-client',
     from: 'cli/zk/zookeeper-client\\.ts',
-    files: ['base/', 'wire/bytes/', commands, 'machine/znodes/', 'front/zookeeper/'],
+    files: ['base/', 'encoding/', commands, 'machine/znodes/', 'compat/zookeeper/'],
     node: ['net', 'tls'],
   },
   // The library's entry names what is public, wherever its types stand.

@@ -46,7 +46,9 @@ function bundleModules() {
 /** Packs the page of the web console into dist/console.json. Returns what it was made from. */
 async function bundleConsole() {
   const { outputFiles, metafile } = await build({
-    entryPoints: ['main.tsx', 'style.css', 'index.html', 'icon.svg'].map((f) => `src/console/${f}`),
+    entryPoints: ['main.tsx', 'style.css', 'index.html', 'icon.svg'].map(
+      (f) => `src/console/page/${f}`,
+    ),
     loader: { '.html': 'copy', '.svg': 'copy' },
     outdir: 'dist/console',
     write: false,

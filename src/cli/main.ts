@@ -5,7 +5,7 @@
 
 import type { Command } from 'commander';
 import { taken } from './base/context.js';
-import { describeFault, type Ending, exitCodeOf, exitCodes } from './base/faults.js';
+import { describeFault, type Ending, exitCodeOf, exitCodes } from './base/error-text.js';
 import { runCommandLine } from './base/usage.js';
 import { buildProgram } from './program.js';
 import { etcdVersionText, withTwoDashes } from './server/etcd.js';

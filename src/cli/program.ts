@@ -9,7 +9,7 @@ import { programVersion } from '../server/program-version.js';
 import { examples, readDuration, readName, readTargets } from './base/arguments.js';
 import { addCompletion } from './base/completion.js';
 import type { GlobalOptions } from './base/context.js';
-import type { Ending } from './base/faults.js';
+import type { Ending } from './base/error-text.js';
 import { validatePaths } from './base/usage.js';
 import { addCluster, addPolicy } from './cluster/cluster-options.js';
 import { addConsole } from './cluster/console.js';

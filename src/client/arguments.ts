@@ -38,7 +38,7 @@ import {
   lockNameBytesMax,
   streamNameBytesMax,
 } from '../base/limits.js';
-import { nameBytesMax } from '../wire/bytes/text-limits.js';
+import { nameBytesMax } from '../encoding/text-limits.js';
 import type { Consistency, PrefixPosition } from '../wire/client/client-messages.js';
 import {
   actions,

@@ -5,13 +5,13 @@
 import { QuorateError } from '../base/errors.js';
 import { Rng } from '../base/rng.js';
 import { readableMessage } from '../base/tls-errors.js';
-import { backgroundClock } from '../transport/api/node-clock.js';
-import type { ClientDialer } from '../transport/api/transport.js';
-import { createClientDialer } from '../transport/clients/client-dialer.js';
-import { parseSecret } from '../transport/gate/network-secret.js';
+import { parseSecret } from '../network/network-secret.js';
+import { backgroundClock } from '../network/node-clock.js';
+import type { ClientDialer } from '../network/transport.js';
 import type { Login } from '../wire/client/client-messages.js';
 import { Client } from './client.js';
 import { ClientCore, type ClientDeps } from './core.js';
+import { createClientDialer } from './link/client-dialer.js';
 import {
   type ClientSettings,
   type ConnectOptions,

@@ -7,7 +7,7 @@
 import { afterEvents, type Clock, type Timer } from '../base/clock.js';
 import { QuorateError } from '../base/errors.js';
 import type { Rng } from '../base/rng.js';
-import type { ClientDialer } from '../transport/api/transport.js';
+import type { ClientDialer } from '../network/transport.js';
 import { callOf, type EncodedCall, methods } from '../wire/client/api.js';
 import type { Login } from '../wire/client/client-messages.js';
 import { ClusterBinding, type ClusterMove } from './link/cluster-binding.js';

@@ -21,8 +21,8 @@ import {
 } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
 import { loginBytesMax } from '../base/limits.js';
-import type { ClientDialer } from '../transport/api/transport.js';
-import { formatAddress, parseTypedAddress } from '../wire/bytes/addresses.js';
+import { formatAddress, parseTypedAddress } from '../encoding/addresses.js';
+import type { ClientDialer } from '../network/transport.js';
 import { signal } from './arguments.js';
 import { defaultTargets } from './default-targets.js';
 

@@ -1,6 +1,6 @@
 /**
  * What gRPC needs of HTTP/2: one request and its response. `node:http2` implements it in a server
- * (front/grpc/http2-session.ts), and the simulator in tests.
+ * (listener/http/http2-session.ts), and the simulator in tests.
  */
 
 /** By their names in lower case. */

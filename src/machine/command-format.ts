@@ -3,7 +3,7 @@
  * format, its effect on disk and memory use, and the machine version that introduced it.
  */
 
-import { type Fields, type Format, optional, u64, type Variant } from '../wire/bytes/format.js';
+import { type Fields, type Format, optional, u64, type Variant } from '../encoding/format.js';
 import type { SessionTag } from './commands/session-tag.js';
 
 /**

@@ -11,8 +11,8 @@ import {
   union,
   type Variant,
   type Variants,
-} from '../wire/bytes/format.js';
-import { error } from '../wire/bytes/refusal-format.js';
+} from '../encoding/format.js';
+import { error } from '../encoding/refusal-format.js';
 import { authFormat } from './auth/auth-format.js';
 import {
   memberFormat,

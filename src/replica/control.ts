@@ -13,10 +13,10 @@ import type { Log } from '../base/log.js';
 import { membersMeantBy } from '../base/member-reference.js';
 import type { Tombstone } from '../machine/snapshot/state-rows.js';
 import type { PlanReport } from '../membership/planner/report.js';
+import type { PeerId, Transport } from '../network/transport.js';
 import { type Configuration, type Index, type MemberId, noMember } from '../raft/types.js';
-import type { PeerId, Transport } from '../transport/api/transport.js';
-import { controlBeyondHost } from '../wire/bytes/beyond-host.js';
 import type { OperatorReply, OperatorRequest } from '../wire/client/client-messages.js';
+import { controlBeyondHost } from '../wire/client/remote-view.js';
 import { decodeControl, encodeControl } from '../wire/peer/control-codec.js';
 import type {
   BootstrapMessage,

@@ -2,7 +2,7 @@
  * Collects what the metrics and the console show besides the status.
  */
 
-import type { Transport } from '../transport/api/transport.js';
+import type { Transport } from '../network/transport.js';
 import type { ReplicaDetails } from './api.js';
 import type { Gossip } from './gossip/gossip.js';
 import type { Member } from './member.js';

@@ -21,6 +21,7 @@ import { sessionsMax } from '../machine/sessions/sessions.js';
 import type { MachineVersions } from '../machine/versions.js';
 import { type Standbys, standbysMax } from '../membership/gossip/table.js';
 import type { MembershipPolicy } from '../membership/planner/policy.js';
+import type { Channel, PeerId, Transport } from '../network/transport.js';
 import { RaftCore, type RaftOptions } from '../raft/core.js';
 import type { Role } from '../raft/effects.js';
 import type { Message } from '../raft/messages.js';
@@ -35,8 +36,7 @@ import {
   type Term,
 } from '../raft/types.js';
 import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
-import type { Channel, PeerId, Transport } from '../transport/api/transport.js';
-import { errorBeyondHost } from '../wire/bytes/beyond-host.js';
+import { errorBeyondHost } from '../wire/client/remote-view.js';
 import { decodeForward, encodeForward } from '../wire/peer/forward-codec.js';
 import { decodeMessage, encodeMessage } from '../wire/peer/message-codec.js';
 import type { CommandOutcome, Outcome } from './api.js';

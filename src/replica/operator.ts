@@ -11,9 +11,9 @@ import type { ErrorInfo } from '../base/errors.js';
 import { membersMeantBy } from '../base/member-reference.js';
 import { isOneLine } from '../base/one-line.js';
 import { utf8Length } from '../base/utf8.js';
+import { nameBytesMax } from '../encoding/text-limits.js';
 import type { Reply } from '../machine/commands/commands.js';
 import { noMember } from '../raft/types.js';
-import { nameBytesMax } from '../wire/bytes/text-limits.js';
 import type {
   ClusterStatus,
   HistoryRow,

@@ -9,10 +9,7 @@
 
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
-import { probeTopology } from '../membership/gossip/probe-topology.js';
-import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
-import type { Handshake, LinkPath, PeerId, Transport } from '../transport/api/transport.js';
-import { addressList } from '../wire/bytes/address-list.js';
+import { addressList } from '../encoding/address-list.js';
 import {
   formatAddress,
   hostOf,
@@ -20,8 +17,11 @@ import {
   isWildcardHost,
   parseAddress,
   portOf,
-} from '../wire/bytes/addresses.js';
-import { addressesBeyondHost } from '../wire/bytes/beyond-host.js';
+} from '../encoding/addresses.js';
+import { probeTopology } from '../membership/gossip/probe-topology.js';
+import type { Handshake, LinkPath, PeerId, Transport } from '../network/transport.js';
+import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
+import { addressesBeyondHost } from '../wire/client/remote-view.js';
 import type { RestoredReport } from '../wire/peer/handshake.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 
@@ -486,7 +486,7 @@ interface Contact {
  * container, a cloud's address) does not know its public address, but peers that dialled it report
  * it in their handshakes. A dial verifies the key of the server that answers. But a malicious
  * member can report false addresses, so these never replace what a server finds out by itself
- * (transport/addresses/own-addresses.ts).
+ * (network/own-addresses.ts).
  */
 export class ObservedAddresses {
   readonly #observedAddresses = new Map<PeerId, Contact>();

@@ -13,8 +13,7 @@ import type { Log } from '../base/log.js';
 import { mayRejoin } from '../base/may-rejoin.js';
 import type { Rng } from '../base/rng.js';
 import type { Usage, UsageSource } from '../base/usage.js';
-import type { Configuration, Index, MemberId, Membership, Term } from '../raft/types.js';
-import { noMember } from '../raft/types.js';
+import { WireError } from '../encoding/wire-error.js';
 import type {
   Channel,
   Handshake,
@@ -22,8 +21,9 @@ import type {
   PeerId,
   Transport,
   TransportHandlers,
-} from '../transport/api/transport.js';
-import { WireError } from '../wire/bytes/wire-error.js';
+} from '../network/transport.js';
+import type { Configuration, Index, MemberId, Membership, Term } from '../raft/types.js';
+import { noMember } from '../raft/types.js';
 import type {
   ClusterStatus,
   OperatorReply,

@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import * as v from 'valibot';
 import { unknownOption } from '../base/arguments.js';
-import { type NetworkSecret, parseSecret } from '../transport/gate/network-secret.js';
+import { type NetworkSecret, parseSecret } from '../network/network-secret.js';
 import { exposureFault } from './process/exposure.js';
 import { readSecretFile } from './secret-file.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';

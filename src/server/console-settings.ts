@@ -5,8 +5,8 @@
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { BackupFile } from '../front/console/console-front.js';
-import type { PageFile } from '../front/console/responses.js';
+import type { BackupFile } from '../console/backend/console-front.js';
+import type { PageFile } from '../console/backend/responses.js';
 
 let files: Promise<ReadonlyMap<string, PageFile>> | null = null;
 

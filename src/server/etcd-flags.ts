@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { QuorateError } from '../base/errors.js';
 import { commandBytesMax, txnOpsMax } from '../base/limits.js';
 import { parseDuration, parseSize } from '../base/units.js';
-import { hostOf, isLoopbackHost } from '../wire/bytes/addresses.js';
+import { hostOf, isLoopbackHost } from '../encoding/addresses.js';
 import type { RawConfig } from './config.js';
 
 /** Quorate's settings, and warnings for the log. */

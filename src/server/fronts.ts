@@ -2,19 +2,19 @@
  * Creates the front ends of a server from its configuration. They outlast its runs.
  */
 
+import { Audit } from '../api/base/audit.js';
+import type { Front } from '../api/base/front.js';
+import { batchDefaults } from '../api/quorate/batches.js';
 import { ClientMemory } from '../base/client-memory.js';
 import type { Meters } from '../base/meters.js';
 import type { Usage } from '../base/usage.js';
-import { Audit } from '../front/base/audit.js';
-import type { Front } from '../front/base/front.js';
-import { ConsoleFront } from '../front/console/console-front.js';
-import type { Timeline } from '../front/console/timeline.js';
-import type { StoreFile } from '../front/etcd/etcd-context.js';
-import { GrpcFront } from '../front/grpc/grpc-front.js';
-import { HttpFront } from '../front/http/http-front.js';
-import { batchDefaults } from '../front/quorate/batches.js';
-import { nodeClock } from '../transport/api/node-clock.js';
-import { streamsFitting } from '../transport/api/transport-options.js';
+import type { StoreFile } from '../compat/etcd/etcd-context.js';
+import { ConsoleFront } from '../console/backend/console-front.js';
+import type { Timeline } from '../console/backend/timeline.js';
+import { GrpcFront } from '../listener/http/grpc-front.js';
+import { HttpFront } from '../listener/metrics/http-front.js';
+import { nodeClock } from '../network/node-clock.js';
+import { streamsFitting } from '../p2p/transport-options.js';
 import { nodeLogins } from './auth/node-logins.js';
 import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';

@@ -3,20 +3,20 @@
  */
 
 import { createHash, randomInt } from 'node:crypto';
+import type { Api, Backend } from '../api/base/api.js';
+import { type QuorateOptions, quorateApi } from '../api/quorate/quorate-api.js';
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { mebibyte } from '../base/units.js';
-import { etcdApi } from '../front/etcd/etcd-api.js';
-import type { StoreFile } from '../front/etcd/etcd-context.js';
-import type { Api, Backend } from '../front/grpc/api.js';
-import { type QuorateOptions, quorateApi } from '../front/quorate/quorate-api.js';
-import { nodeClock } from '../transport/api/node-clock.js';
-import type { Certificates } from '../transport/clients/http-access.js';
-import { hostOf } from '../wire/bytes/addresses.js';
+import { etcdApi } from '../compat/etcd/etcd-api.js';
+import type { StoreFile } from '../compat/etcd/etcd-context.js';
+import { hostOf } from '../encoding/addresses.js';
+import type { Certificates } from '../listener/connections/http-access.js';
+import { nodeClock } from '../network/node-clock.js';
 import { readCertificates } from './auth/certificate-files.js';
 import type { ServerConfig } from './config.js';
+import { etcdStorage } from './etcd-files/etcd-storage.js';
 import { memoryBudget } from './memory-budget.js';
-import { etcdStorage } from './migration/etcd-storage.js';
 
 /** The hash from which etcd's ids of clusters and members come. */
 export function hashText(text: string): Uint8Array {

@@ -6,8 +6,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../base/clock.js';
 import { QuorateError } from '../base/errors.js';
-import { localStreams } from '../transport/api/local-stream.js';
-import type { ClientDialer, ClientStream } from '../transport/api/transport.js';
+import { localStreams } from '../network/local-stream.js';
+import type { ClientDialer, ClientStream } from '../network/transport.js';
 
 /** The part of a server that local clients use. */
 export interface LocalDoor {

@@ -4,8 +4,8 @@
 
 import { BatchRequest, StatusResponse } from '../generated/quorate/v1/quorate.js';
 import { encode } from '../grpc/protobuf.js';
-import { nodeClock } from '../transport/api/node-clock.js';
-import type { ClientDialer } from '../transport/api/transport.js';
+import { nodeClock } from '../network/node-clock.js';
+import type { ClientDialer } from '../network/transport.js';
 import {
   batchResponseOf,
   callOf,

@@ -7,7 +7,7 @@
 
 import * as fs from 'node:fs';
 import { QuorateError } from '../base/errors.js';
-import { newSecretText, parseSecret } from '../transport/gate/network-secret.js';
+import { newSecretText, parseSecret } from '../network/network-secret.js';
 
 /** Four keys take 400 bytes. */
 const fileBytesMax = 64 * 1024;

@@ -4,8 +4,8 @@
 
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
-import { nodeClock } from '../transport/api/node-clock.js';
-import type { Address } from '../wire/bytes/addresses.js';
+import type { Address } from '../encoding/addresses.js';
+import { nodeClock } from '../network/node-clock.js';
 import type { SecurityStatus } from '../wire/client/client-messages.js';
 import { AuditFile } from './audit-file.js';
 import { Expiry } from './auth/expiry.js';

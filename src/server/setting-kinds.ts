@@ -5,15 +5,15 @@
 
 import * as v from 'valibot';
 import { formatDuration, formatSize, parseDuration, parseSize } from '../base/units.js';
-import { addressOf } from '../front/etcd/listed-members.js';
-import { listingLimits } from '../machine/commands/cluster-commands.js';
-import { addressesMax } from '../wire/bytes/address-list.js';
+import { addressOf } from '../compat/etcd/listed-members.js';
+import { addressesMax } from '../encoding/address-list.js';
 import {
   type Address,
   formatAddress,
   isWildcardHost,
   parseTypedAddress,
-} from '../wire/bytes/addresses.js';
+} from '../encoding/addresses.js';
+import { listingLimits } from '../machine/commands/cluster-commands.js';
 
 /** A kind of value. */
 export interface SettingKind<Value> {

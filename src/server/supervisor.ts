@@ -9,7 +9,7 @@
  */
 
 import type { Usage, UsageSource } from '../base/usage.js';
-import type { ClientDialer, ClientStream } from '../transport/api/transport.js';
+import type { ClientDialer, ClientStream } from '../network/transport.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import type { LocalDoor } from './local-dialer.js';
 

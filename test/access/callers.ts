@@ -5,11 +5,11 @@
 
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
-import { bytesOf } from '../../src/front/grpc/json-messages.js';
+import { createClientDialer } from '../../src/client/link/client-dialer.js';
 import { descriptors } from '../../src/grpc/descriptors.js';
 import type { Method } from '../../src/grpc/methods.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
-import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
+import { bytesOf } from '../../src/listener/http/json-messages.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import type { EtcdClient } from '../etcd/etcd-client.js';
 import { BatchLine, call as batched } from '../front/batch-line.js';
 import type { ZkClient } from '../zookeeper/zk-client.js';

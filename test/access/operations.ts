@@ -4,7 +4,7 @@
  * members name none, so they fail after their check.
  */
 
-import type { opCode } from '../../src/front/zookeeper/requests.js';
+import type { opCode } from '../../src/compat/zookeeper/requests.js';
 import type { Names } from '../../src/machine/commands/permission-names.js';
 import { text } from '../machine/fixtures.js';
 import type { Request } from '../zookeeper/zk-codec.js';

@@ -12,7 +12,7 @@ import { get } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Meters } from '../../src/base/meters.js';
 import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { firstContentMillis, startBrowser } from '../console/browser.js';
 import { play } from '../demo/scene.js';
 import { EtcdClient } from '../etcd/etcd-client.js';

@@ -4,16 +4,16 @@
  */
 
 import { crc32 } from 'node:zlib';
+import { wholeMachine } from '../../src/admin/stopped-backup.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import type { Membership } from '../../src/raft/types.js';
 import { closeOpened } from '../../src/replica/data-folder.js';
 import { RecordReader } from '../../src/replica/reads/record-reader.js';
-import { promised } from '../../src/server/folder/disk-faults.js';
+import { promised } from '../../src/server/folder/disk-errors.js';
 import { withState } from '../../src/server/folder/snapshots.js';
-import { wholeMachine } from '../../src/server/offline/stopped-backup.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { type Identity, loadIdentity } from '../../src/storage/folder/folder-files.js';
 import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 /** A reader of all records there are, from disk alone, and what closes the log. */

@@ -3,8 +3,8 @@
  */
 
 import type { CommandContext } from '../../src/cli/base/context.js';
-import { describeFault } from '../../src/cli/base/faults.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
+import { describeFault } from '../../src/cli/base/error-text.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 
 /** To be ended: a server looks for its leader as long as it has clients, and at its leases as long

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describeFault, exitCodeOf, exitCodes } from '../../src/cli/base/faults.js';
+import { describeFault, exitCodeOf, exitCodes } from '../../src/cli/base/error-text.js';
 import { membersText, statusText } from '../../src/cli/cluster/cluster-commands.js';
 import {
   historyText,

@@ -9,7 +9,7 @@ import type { CommandContext } from '../../src/cli/base/context.js';
 import { appendLines, appendOne } from '../../src/cli/records/append.js';
 import { query } from '../../src/cli/records/read.js';
 import { givenData } from '../../src/cli/text/input.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 
 /** Runs `command` on a fresh cluster; gives what it printed and what it threw. */

@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describeFault } from '../../src/cli/base/faults.js';
+import { describeFault } from '../../src/cli/base/error-text.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { actions } from '../../src/machine/commands/auth-commands.js';
 import { createServer } from '../../src/server/embed.js';

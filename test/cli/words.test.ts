@@ -7,7 +7,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type ErrorCode, errorTable, QuorateError } from '../../src/base/errors.js';
 import { readCount, readDuration, readTargets, readWhole } from '../../src/cli/base/arguments.js';
-import { CommandError, describeFault, exitCodeOf, UsageError } from '../../src/cli/base/faults.js';
+import {
+  CommandError,
+  describeFault,
+  exitCodeOf,
+  UsageError,
+} from '../../src/cli/base/error-text.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { jsonBytes, printable } from '../../src/cli/text/printable.js';
 

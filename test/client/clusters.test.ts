@@ -12,7 +12,7 @@ import { Client } from '../../src/client/client.js';
 import { connectWith } from '../../src/client/connect.js';
 import { ClientCore } from '../../src/client/core.js';
 import { type ConnectOptions, settleOptions } from '../../src/client/options.js';
-import type { ClientDialer, ClientStream } from '../../src/transport/api/transport.js';
+import type { ClientDialer, ClientStream } from '../../src/network/transport.js';
 import { MemoryBackup } from './memory-backup.js';
 import { MemoryCluster } from './memory-cluster.js';
 import { VirtualClock } from './virtual-clock.js';

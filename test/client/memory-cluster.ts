@@ -5,21 +5,21 @@
  */
 
 import * as assert from 'uvu/assert';
+import type { QuorateOptions } from '../../src/api/quorate/quorate-api.js';
 import type { Clock } from '../../src/base/clock.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { Client } from '../../src/client/client.js';
 import { ClientCore, type ClientDeps } from '../../src/client/core.js';
 import { type ConnectOptions, settleOptions } from '../../src/client/options.js';
-import type { QuorateOptions } from '../../src/front/quorate/quorate-api.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import { Machine } from '../../src/machine/machine.js';
+import type { ClientDialer, ClientStream } from '../../src/network/transport.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../src/replica/api.js';
 import { RecordReader } from '../../src/replica/reads/record-reader.js';
 import { StreamChanges } from '../../src/replica/reads/stream-changes.js';
 import { LeaseManager } from '../../src/replica/time/lease-manager.js';
-import type { ClientDialer, ClientStream } from '../../src/transport/api/transport.js';
 import type {
   ClusterStatus,
   OperatorReply,

@@ -3,7 +3,7 @@
  */
 
 import type { Clock } from '../../src/base/clock.js';
-import type { ClientStream } from '../../src/transport/api/transport.js';
+import type { ClientStream } from '../../src/network/transport.js';
 
 /** One end of a stream in memory. */
 export class MemoryStream implements ClientStream {

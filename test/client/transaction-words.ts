@@ -2,6 +2,7 @@
  * Operations of the machine in the words of callers, and back as the client reads them.
  */
 
+import { Operations, rangeOf } from '../../src/api/quorate/operations.js';
 import { takes } from '../../src/client/arguments.js';
 import type {
   KeyAction,
@@ -11,7 +12,6 @@ import type {
   Transaction,
   ValueCondition,
 } from '../../src/client/types/key-shapes.js';
-import { Operations, rangeOf } from '../../src/front/quorate/operations.js';
 import * as v1 from '../../src/generated/quorate/v1/quorate.js';
 import { encode, type MessageType, type Writable } from '../../src/grpc/protobuf.js';
 import type {

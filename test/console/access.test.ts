@@ -7,20 +7,20 @@ import { createConnection } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
-import { Args } from '../../src/front/console/args.js';
-import type { Context } from '../../src/front/console/context.js';
+import { Args } from '../../src/console/backend/args.js';
+import type { Context } from '../../src/console/backend/context.js';
 import {
   EventStreams,
   type Reader,
   unsentBytesMax,
-} from '../../src/front/console/event-streams.js';
-import { type Browsable, keyQuestions } from '../../src/front/console/key-questions.js';
-import type { Failure } from '../../src/front/console/messages.js';
-import { Tickets } from '../../src/front/console/tickets.js';
+} from '../../src/console/backend/event-streams.js';
+import { type Browsable, keyQuestions } from '../../src/console/backend/key-queries.js';
+import type { Failure } from '../../src/console/backend/messages.js';
+import { Tickets } from '../../src/console/backend/tickets.js';
 import { zkError } from '../../src/machine/commands/znode-commands.js';
 import { childrenSpan } from '../../src/machine/znodes/znode.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
-import { newSecretText } from '../../src/transport/gate/network-secret.js';
+import { newSecretText } from '../../src/network/network-secret.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { AuthClient } from '../etcd/auth-client.js';
 import { freePort } from '../process/free-port.js';
 import { ZkClient } from '../zookeeper/zk-client.js';

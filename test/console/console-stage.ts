@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import type { Followed, Questions } from '../../src/front/console/messages.js';
+import type { Followed, Questions } from '../../src/console/backend/messages.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { within } from '../process/servers.js';

@@ -5,7 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { multicastFault } from '../../src/server/doctor/multicast.js';
+import { multicastFault } from '../../src/admin/doctor/multicast.js';
 import {
   type ServerProcess,
   type Servers,

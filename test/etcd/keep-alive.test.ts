@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { WriteAnswer } from '../../src/front/base/gathered-puts.js';
-import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
-import { leaseService } from '../../src/front/etcd/lease-service.js';
-import { LongRanges } from '../../src/front/etcd/long-ranges.js';
+import type { WriteAnswer } from '../../src/api/base/gathered-puts.js';
+import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
+import { leaseService } from '../../src/compat/etcd/lease-service.js';
+import { LongRanges } from '../../src/compat/etcd/long-ranges.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
 
 function keepAliveOf(context: EtcdContext): StreamMethod {

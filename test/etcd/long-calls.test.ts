@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Steps } from '../../src/front/etcd/etcd-context.js';
-import { LongCalls } from '../../src/front/etcd/long-calls.js';
+import type { Steps } from '../../src/compat/etcd/etcd-context.js';
+import { LongCalls } from '../../src/compat/etcd/long-calls.js';
 import type { GrpcError } from '../../src/grpc/grpc-status.js';
 import type { Call } from '../../src/grpc/methods.js';
 import { HandClock } from '../replica/hand-clock.js';

@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type Guard, serviceOf } from '../../src/api/base/guarded-calls.js';
 import { type Account, ClientMemory } from '../../src/base/client-memory.js';
 import { mebibyte } from '../../src/base/units.js';
-import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
-import { watchService } from '../../src/front/etcd/watch-service.js';
-import { type Guard, serviceOf } from '../../src/front/grpc/guarded-calls.js';
+import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
+import { watchService } from '../../src/compat/etcd/watch-service.js';
 import { WatchDefinition, type WatchResponse } from '../../src/generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../src/grpc/grpc-status.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';

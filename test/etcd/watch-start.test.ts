@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { EtcdContext } from '../../src/front/etcd/etcd-context.js';
-import { watchService } from '../../src/front/etcd/watch-service.js';
+import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
+import { watchService } from '../../src/compat/etcd/watch-service.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
 
 const nothing = (): void => undefined;

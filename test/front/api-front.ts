@@ -2,18 +2,18 @@
  * Serves `quorate.v1` to clients on a `ClientStream`, for tests without HTTP/2.
  */
 
+import type { Api } from '../../src/api/base/api.js';
+import type { Gate } from '../../src/api/base/authorizer.js';
+import type { Front } from '../../src/api/base/front.js';
+import { ServerSession } from '../../src/api/base/server-session.js';
+import { type QuorateOptions, quorateApi } from '../../src/api/quorate/quorate-api.js';
+import { serveStream } from '../../src/api/quorate/stream-call.js';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
 import type { Usage } from '../../src/base/usage.js';
-import type { Front } from '../../src/front/base/front.js';
-import type { Gate } from '../../src/front/base/gate.js';
-import { ServerSession } from '../../src/front/base/server-session.js';
-import type { Api } from '../../src/front/grpc/api.js';
-import { type QuorateOptions, quorateApi } from '../../src/front/quorate/quorate-api.js';
-import { serveStream } from '../../src/front/quorate/stream-call.js';
 import type { ClientPath } from '../../src/grpc/methods.js';
+import type { ClientStream } from '../../src/network/transport.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
-import type { ClientStream } from '../../src/transport/api/transport.js';
 
 /** A client with the secret. */
 export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoot: true };

@@ -4,7 +4,7 @@
 
 import * as v1 from '../../src/generated/quorate/v1/quorate.js';
 import { type Decoded, encode, type Writable } from '../../src/grpc/protobuf.js';
-import type { ClientStream } from '../../src/transport/api/transport.js';
+import type { ClientStream } from '../../src/network/transport.js';
 import { type ApiMethod, batchResponseOf, methods, responseOf } from '../../src/wire/client/api.js';
 import type { Message } from './grpc-client.js';
 

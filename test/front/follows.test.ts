@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ReadTurns } from '../../src/front/quorate/follows.js';
+import { ReadTurns } from '../../src/api/quorate/follows.js';
 import { call } from './batch-line.js';
 import { Talker } from './talker.js';
 

@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type Credentials, Gate, Pass } from '../../src/api/base/authorizer.js';
+import { serviceOf } from '../../src/api/base/guarded-calls.js';
+import { LocalState } from '../../src/api/base/local-state.js';
+import { ServerSession } from '../../src/api/base/server-session.js';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
-import { type Credentials, Gate, Pass } from '../../src/front/base/gate.js';
-import { LocalState } from '../../src/front/base/local-state.js';
-import { ServerSession } from '../../src/front/base/server-session.js';
-import { serviceOf } from '../../src/front/grpc/guarded-calls.js';
 import { Empty } from '../../src/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../src/grpc/grpc-status.js';
 import type { Call, Method, StreamMethod, UnaryMethod } from '../../src/grpc/methods.js';

@@ -13,20 +13,16 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../src/base/client-memory.js';
 import { silentLog } from '../../src/base/log.js';
-import { GrpcFront } from '../../src/front/grpc/grpc-front.js';
+import { portOf } from '../../src/encoding/addresses.js';
 import { PutRequest } from '../../src/generated/etcdserverpb/kv.js';
 import type { Call, Method } from '../../src/grpc/methods.js';
 import { encode } from '../../src/grpc/protobuf.js';
+import { GrpcFront } from '../../src/listener/http/grpc-front.js';
+import { clientProtocol, clientTls, offerOf } from '../../src/network/client-encryption.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { createServer } from '../../src/server/embed.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
-import {
-  clientProtocol,
-  clientTls,
-  offerOf,
-} from '../../src/transport/clients/client-encryption.js';
-import { portOf } from '../../src/wire/bytes/addresses.js';
 import { within } from '../process/servers.js';
 import { withFolder } from '../server/with-folder.js';
 import { frame, frameType, preface, u32 } from './http2-frames.js';

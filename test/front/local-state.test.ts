@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LocalState } from '../../src/front/base/local-state.js';
-import { ServerSession } from '../../src/front/base/server-session.js';
+import { LocalState } from '../../src/api/base/local-state.js';
+import { ServerSession } from '../../src/api/base/server-session.js';
 import type { CommandOutcome, ReplicaApi } from '../../src/replica/api.js';
 import { HandClock } from '../replica/hand-clock.js';
 

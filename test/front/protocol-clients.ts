@@ -5,10 +5,10 @@
 import { connect as connectHttp2 } from 'node:http2';
 import { createConnection } from 'node:net';
 import { gzipSync } from 'node:zlib';
+import { hostOf, portOf } from '../../src/encoding/addresses.js';
 import * as etcd from '../../src/generated/etcdserverpb/kv.js';
 import * as v1 from '../../src/generated/quorate/v1/quorate.js';
 import { decode, encode } from '../../src/grpc/protobuf.js';
-import { hostOf, portOf } from '../../src/wire/bytes/addresses.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { u32 } from './http2-frames.js';
 

@@ -6,9 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ServerSession } from '../../src/api/base/server-session.js';
 import type { ErrorCode } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
-import { ServerSession } from '../../src/front/base/server-session.js';
 import type { Order } from '../../src/machine/commands/built-commands.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import { Machine } from '../../src/machine/machine.js';

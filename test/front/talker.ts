@@ -2,8 +2,8 @@
  * A client of Batch for tests, at a cluster in memory.
  */
 
+import type { QuorateOptions } from '../../src/api/quorate/quorate-api.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
-import type { QuorateOptions } from '../../src/front/quorate/quorate-api.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 import { type MemoryStream, streamPair } from '../client/memory-stream.js';

@@ -2,12 +2,12 @@
  * The gate for a front end that a test runs without the one for gRPC, which usually owns it.
  */
 
+import { Gate } from '../../src/api/base/authorizer.js';
+import { LocalState } from '../../src/api/base/local-state.js';
+import type { LoginOptions } from '../../src/api/base/logins.js';
+import { ServerSession } from '../../src/api/base/server-session.js';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog as log } from '../../src/base/log.js';
-import { Gate } from '../../src/front/base/gate.js';
-import { LocalState } from '../../src/front/base/local-state.js';
-import type { LoginOptions } from '../../src/front/base/logins.js';
-import { ServerSession } from '../../src/front/base/server-session.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 
 /** Makes a gate that sends no request by itself. It cannot check passwords. */

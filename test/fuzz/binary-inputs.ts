@@ -7,11 +7,7 @@ import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
 import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
 import { encode } from '../../src/grpc/protobuf.js';
-import {
-  clientProtocol,
-  clientTls,
-  offerOf,
-} from '../../src/transport/clients/client-encryption.js';
+import { clientProtocol, clientTls, offerOf } from '../../src/network/client-encryption.js';
 import { RandomRequests } from '../zookeeper/random-requests.js';
 import { helloFrame } from '../zookeeper/zk-client.js';
 import { type Request, sized, encodeRequest as zkFrame } from '../zookeeper/zk-codec.js';

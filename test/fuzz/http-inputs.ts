@@ -5,11 +5,11 @@
 
 import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
-import type { Backend } from '../../src/front/grpc/api.js';
-import { bytesOf, jsonOf as messageJson } from '../../src/front/grpc/json-messages.js';
+import type { Backend } from '../../src/api/base/api.js';
 import { descriptors } from '../../src/grpc/descriptors.js';
 import type { Method } from '../../src/grpc/methods.js';
 import type { MessageType } from '../../src/grpc/protobuf.js';
+import { bytesOf, jsonOf as messageJson } from '../../src/listener/http/json-messages.js';
 import type { ServerConfig } from '../../src/server/config.js';
 import { apisOf } from '../../src/server/http-settings.js';
 import {

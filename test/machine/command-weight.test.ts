@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { noKeys } from '../../src/front/base/local-state.js';
+import { noKeys } from '../../src/api/base/local-state.js';
 import type { CommandWeight } from '../../src/machine/command-format.js';
 import { withTag } from '../../src/machine/commands/built-commands.js';
 import type { Command, StreamChange } from '../../src/machine/commands/commands.js';

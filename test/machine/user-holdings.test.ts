@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ServerSession } from '../../src/api/base/server-session.js';
 import { idempotencyMillisMax } from '../../src/base/limits.js';
-import { ServerSession } from '../../src/front/base/server-session.js';
 import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
 import type { Order } from '../../src/machine/commands/built-commands.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';

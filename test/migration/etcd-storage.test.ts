@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Steps } from '../../src/front/etcd/etcd-context.js';
-import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
+import type { Steps } from '../../src/compat/etcd/etcd-context.js';
+import { etcdStorage } from '../../src/server/etcd-files/etcd-storage.js';
 import { Bench } from '../machine/fixtures.js';
 
 /** Every fifth key is written again later. That leaves holes in memory, which new values take. */

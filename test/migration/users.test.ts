@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { type MirrorState, mirror } from '../../src/cli/mirror/mirror.js';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
-import { restoreBackup } from '../../src/server/offline/restore-backup.js';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
 import { etcdctl, RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { withFolder } from '../server/with-folder.js';

@@ -7,12 +7,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { JuteWriter } from '../../src/front/zookeeper/jute.js';
-import { opCode } from '../../src/front/zookeeper/requests.js';
+import { readerOf, type StoredState } from '../../src/admin/zookeeper/zookeeper-files.js';
+import { StoredNodes } from '../../src/admin/zookeeper/zookeeper-nodes.js';
+import { Replay } from '../../src/admin/zookeeper/zookeeper-replay.js';
+import { JuteWriter } from '../../src/compat/zookeeper/jute.js';
+import { opCode } from '../../src/compat/zookeeper/requests.js';
 import { Rows } from '../../src/machine/store/rows.js';
-import { readerOf, type StoredState } from '../../src/server/migration/zookeeper-files.js';
-import { StoredNodes } from '../../src/server/migration/zookeeper-nodes.js';
-import { Replay } from '../../src/server/migration/zookeeper-replay.js';
 
 interface Transaction {
   readonly code: number;

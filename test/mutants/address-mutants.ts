@@ -9,7 +9,7 @@ export const addressMutants: readonly Mutant[] = [
   {
     name: 'address-list-without-end',
     traps: [],
-    file: 'src/wire/bytes/address-list.ts',
+    file: 'src/encoding/address-list.ts',
     from: 'return addresses.slice(0, addressesMax);',
     to: 'return addresses;',
     killer: { file: 'wire/address-list.test.ts', test: 'has the first addresses of a server' },
@@ -18,7 +18,7 @@ export const addressMutants: readonly Mutant[] = [
   {
     name: 'useful-address-cut-off',
     traps: [],
-    file: 'src/transport/addresses/own-addresses.ts',
+    file: 'src/network/own-addresses.ts',
     from: 'const known = [...this.#used, ...this.#routed]',
     to: 'const known = [...this.#routed]',
     killer: { file: 'transport/own-addresses.test.ts', test: 'what is used comes first' },
@@ -27,7 +27,7 @@ export const addressMutants: readonly Mutant[] = [
   {
     name: 'loopback-told-to-clients',
     traps: [],
-    file: 'src/front/quorate/batch.ts',
+    file: 'src/api/quorate/batch.ts',
     from: 'this.client.isOnThisHost ? error : errorBeyondHost(error)',
     to: 'error',
     killer: { file: 'front/batch.test.ts', test: 'loopback addresses are told only' },
@@ -63,7 +63,7 @@ export const addressMutants: readonly Mutant[] = [
   {
     name: 'dead-address-waited-for',
     traps: [],
-    file: 'src/transport/addresses/happy-eyeballs.ts',
+    file: 'src/p2p/peers/happy-eyeballs.ts',
     from: 'const own = deps.clock.after(headStartMillis, begin);',
     to: 'const own = deps.clock.after(60_000, begin);',
     killer: { file: 'transport/happy-eyeballs.test.ts', test: 'costs a quarter of a second' },

@@ -6,9 +6,9 @@ import type { Mutant } from './mutant.js';
 
 const auth = 'src/machine/auth/auth.ts';
 const needs = 'src/machine/commands/built-commands.ts';
-const gate = 'src/front/base/gate.ts';
-const logins = 'src/front/base/logins.ts';
-const guard = 'src/front/grpc/guarded-calls.ts';
+const gate = 'src/api/base/authorizer.ts';
+const logins = 'src/api/base/logins.ts';
+const guard = 'src/api/base/guarded-calls.ts';
 const passwords = 'src/server/auth/passwords.ts';
 
 const inMachine = (test: string) => ({ file: 'machine/auth.test.ts', test });
@@ -183,7 +183,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-watch-outlives-permission',
-    file: 'src/front/etcd/watch-service.ts',
+    file: 'src/compat/etcd/watch-service.ts',
     from: 'if (denial === null) continue;',
     to: "if (denial?.code !== 'PERMISSION_DENIED') continue;",
     killer: atServer('a watch ends'),
@@ -191,7 +191,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-library-is-root',
-    file: 'src/transport/clients/client-acceptor.ts',
+    file: 'src/listener/connections/client-acceptor.ts',
     from: 'const isRoot = this.#withSecret.has(socket);',
     to: 'const isRoot = true;',
     killer: atServer('only gets the status'),
@@ -199,7 +199,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-lost-on-the-way-back',
-    file: 'src/server/migration/etcd-users.ts',
+    file: 'src/server/etcd-files/etcd-users.ts',
     from: 'tokenKey === null ? 0 : 1',
     to: '0',
     killer: { file: 'migration/users.test.ts', test: 'there, and back' },
@@ -255,7 +255,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-foreign-session',
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'owns(this.#backend, pass, session) ? null : foreignSession',
     to: 'null',
     killer: ofLogins('idempotency key of another'),
@@ -263,7 +263,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-session-free-after-start',
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'return !isNew && pass.mayBegin(this.#need);',
     to: 'return !isNew && pass.denial(this.#need) === null;',
     killer: { file: 'front/gate.test.ts', test: 'no change of a batch unchecked' },
@@ -271,7 +271,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-session-unchecked-while-off',
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'if (pass.isRoot || session === opened.get(pass)) return true;',
     to: 'if (pass.isRoot || replica.auth?.state.tokenKey == null) return true;',
     killer: atGate('cut off while'),
@@ -287,7 +287,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-read-only-after-start',
-    file: 'src/front/zookeeper/access.ts',
+    file: 'src/compat/zookeeper/access.ts',
     from: 'return !this.#gate.local.hasCaughtUp;',
     to: 'return this.#gate.hasUsers && !this.#gate.local.hasCaughtUp;',
     killer: afterRestart,
@@ -295,7 +295,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-revoked-session-stays',
-    file: 'src/front/zookeeper/connections.ts',
+    file: 'src/compat/zookeeper/connections.ts',
     from: 'book.isRevoked(one.session)',
     to: 'false',
     killer: inWorlds,
@@ -319,7 +319,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-resumed-tls-certified',
-    file: 'src/transport/clients/http-access.ts',
+    file: 'src/listener/connections/http-access.ts',
     from: 'hasCertificate && socket.authorized;',
     to: 'usesTls && socket.authorized;',
     killer: { file: 'access/tls-logins.test.ts', test: 'a resumed session' },
@@ -327,7 +327,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-zookeeper-stranger-served',
-    file: 'src/front/zookeeper/access.ts',
+    file: 'src/compat/zookeeper/access.ts',
     from: 'this.#needsLogin && !beforeLogin.has(operation)',
     to: 'false',
     killer: { file: 'access/tls-logins.test.ts', test: 'nothing else does' },
@@ -335,7 +335,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-reader-stays',
-    file: 'src/front/grpc/guarded-calls.ts',
+    file: 'src/api/base/guarded-calls.ts',
     from: 'onAuthChanged(() => this.#mayAnswer());',
     to: 'onAuthChanged(() => void (this.#checked = this.#auth));',
     killer: {
@@ -346,7 +346,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-link-for-any-user',
-    file: 'src/front/console/console-front.ts',
+    file: 'src/console/backend/console-front.ts',
     from: 'hasSecret && hasToken',
     to: 'hasSecret',
     killer: ofLogins('only its user'),
@@ -354,7 +354,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-wait-outlives-permission',
-    file: 'src/front/quorate/lock-methods.ts',
+    file: 'src/api/quorate/lock-methods.ts',
     from: '  checkWhileWaiting(call);\n',
     to: '',
     killer: ofLogins('waits for a lock'),
@@ -378,7 +378,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-znode-event-unchecked',
-    file: 'src/front/zookeeper/watches.ts',
+    file: 'src/compat/zookeeper/watches.ts',
     from: 'isInAcl && watcher.access.mayRead(path)',
     to: 'isInAcl',
     killer: inWorlds,

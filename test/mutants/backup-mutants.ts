@@ -22,7 +22,7 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'backup-named-with-records-missing',
     traps: [],
-    file: 'src/server/offline/backup.ts',
+    file: 'src/admin/backup.ts',
     from: '  if (missing !== null) {\n',
     to: '  if (missing === undefined) {\n',
     killer: { file: 'server/backup.test.ts', test: 'a backup without some of its records' },

@@ -9,7 +9,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-closes-foreign-session',
     traps: [],
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'if (!owns(backend, passOf(call), session)) throw failure(foreignSession);',
     to: '',
     killer: { file: 'access/logins.test.ts', test: 'idempotency key of another' },
@@ -18,7 +18,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-session-without-caller',
     traps: [],
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'execute(isRoot ? {',
     to: 'execute(true ? {',
     killer: { file: 'front/gate.test.ts', test: 'cut off while' },
@@ -27,7 +27,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-forbidden-write-in-log',
     traps: [],
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'error ?? pass.denial(this.#need)',
     to: 'error',
     killer: { file: 'access/logins.test.ts', test: 'never reaches the log' },
@@ -36,7 +36,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-login-outlasts-its-password',
     traps: [],
-    file: 'src/front/quorate/batch.ts',
+    file: 'src/api/quorate/batch.ts',
     from: '!isSame || this.pass.denial(() => []) !== null',
     to: '!isSame',
     killer: { file: 'access/logins.test.ts', test: 'ends with its login' },
@@ -45,7 +45,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-skip-writes',
     traps: [],
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'item.skip ? noKeys : method.write.order(this.request as never)',
     to: 'method.write.order(this.#decoded() as never)',
     killer: { file: 'front/sessions.test.ts', test: 'a skip uses up its number' },
@@ -54,7 +54,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-skip-hides-a-copy',
     traps: [],
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'this.#item.skip && isEmpty',
     to: 'this.#item.skip',
     killer: { file: 'front/sessions.test.ts', test: 'a skip after a copy' },
@@ -63,7 +63,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-gap-counts-as-applied',
     traps: [],
-    file: 'src/front/quorate/sessions.ts',
+    file: 'src/api/quorate/sessions.ts',
     from: 'isApplied: !notAdmitted.has(reply.error.code)',
     to: 'isApplied: true',
     killer: { file: 'front/sessions.test.ts', test: 'behind a gap' },
@@ -72,7 +72,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-progress-within-a-revision',
     traps: [],
-    file: 'src/front/quorate/watch-method.ts',
+    file: 'src/api/quorate/watch-method.ts',
     from: 'watch.isWithinRevision || ',
     to: '',
     killer: { file: 'front/watch.test.ts', test: 'is behind, ahead, or within' },
@@ -81,7 +81,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-progress-goes-back',
     traps: [],
-    file: 'src/front/quorate/watch-method.ts',
+    file: 'src/api/quorate/watch-method.ts',
     from: 'if (revision < watch.revision) continue;',
     to: '',
     killer: { file: 'front/watch.test.ts', test: 'is behind, ahead, or within' },
@@ -90,7 +90,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-cancel-frees-a-read',
     traps: [],
-    file: 'src/front/quorate/batch.ts',
+    file: 'src/api/quorate/batch.ts',
     from: "call?.kind === 'requests' ? undefined : call?.cancel()",
     to: 'call?.cancel()',
     killer: { file: 'front/batch.test.ts', test: 'by cancelling them' },
@@ -99,7 +99,7 @@ export const batchMutants: readonly Mutant[] = [
   {
     name: 'batch-requests-without-limit',
     traps: [],
-    file: 'src/front/quorate/batch.ts',
+    file: 'src/api/quorate/batch.ts',
     from: 'else if (this.#requestsBytes >= requestsBytesMax) break;',
     to: '',
     killer: { file: 'front/batch.test.ts', test: 'take much memory' },

@@ -48,7 +48,7 @@ export const cliMutants: readonly Mutant[] = [
   {
     name: 'whitelist-admits-pages',
     traps: [],
-    file: 'src/front/base/foreign-page.ts',
+    file: 'src/api/base/foreign-page.ts',
     from: 'if (source.origin === undefined) return null;',
     to: 'return null;',
     killer: { file: 'console/access.test.ts', test: "etcd's whitelist opens JSON to other names" },

@@ -5,7 +5,7 @@
 
 import type { Mutant } from './mutant.js';
 
-const rule = 'src/transport/peers/clone-detector.ts';
+const rule = 'src/p2p/peers/clone-detector.ts';
 const rows = 'transport/clone-detector.test.ts';
 const sockets = 'transport/clones.test.ts';
 
@@ -68,7 +68,7 @@ export const cloneMutants: readonly Mutant[] = [
   {
     name: 'clone-hides-that-it-was-heard',
     traps: [],
-    file: 'src/transport/peers/libp2p-transport.ts',
+    file: 'src/p2p/peers/libp2p-transport.ts',
     from: '        if (this.#run.linked()) this.#reportHeard();\n',
     to: '',
     killer: { file: sockets, test: 'both listened to' },

@@ -38,7 +38,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: 'asked-before-it-joined',
     traps: [],
-    file: 'src/front/quorate/batch.ts',
+    file: 'src/api/quorate/batch.ts',
     from: 'this.#deps.replica.clusterId !== this.#clusterId',
     to: 'false',
     killer: { file: clientTest, test: 'what a server without a cluster was asked' },

@@ -19,7 +19,7 @@ export const connectMutants: readonly Mutant[] = [
   {
     name: 'first-host-takes-all-turns',
     traps: [],
-    file: 'src/transport/clients/fair-queue.ts',
+    file: 'src/listener/connections/fair-queue.ts',
     from: '      this.#hosts.delete(host);\n      // The host goes to the end.\n',
     to: '      if (items.length === 1) this.#hosts.delete(host);\n',
     killer: { file: acceptor, test: 'hosts take turns, each with its own in order' },
@@ -28,7 +28,7 @@ export const connectMutants: readonly Mutant[] = [
   {
     name: 'waiting-keeps-servers-out',
     traps: [],
-    file: 'src/transport/clients/client-acceptor.ts',
+    file: 'src/listener/connections/client-acceptor.ts',
     from: '    this.#makeSpace();\n',
     to: '',
     killer: { file: acceptor, test: 'where sockets are few, connections that only wait' },
@@ -37,7 +37,7 @@ export const connectMutants: readonly Mutant[] = [
   {
     name: 'certificate-instead-of-the-key',
     traps: [],
-    file: 'src/transport/clients/client-dialer.ts',
+    file: 'src/client/link/client-dialer.ts',
     from: '{ secureContext, ALPNProtocols',
     to: '{ rejectUnauthorized: false, ALPNProtocols',
     killer: { file: acceptor, test: 'a client does not accept a certificate instead of the key' },
@@ -46,7 +46,7 @@ export const connectMutants: readonly Mutant[] = [
   {
     name: 'client-waits-for-an-ack',
     traps: [],
-    file: 'src/transport/clients/client-dialer.ts',
+    file: 'src/client/link/client-dialer.ts',
     from: 'socket.setNoDelay();',
     to: '',
     killer: {

@@ -4,8 +4,8 @@
 
 import type { Mutant } from './mutant.js';
 
-const front = 'src/front/console/console-front.ts';
-const visitor = 'src/front/console/visitor.ts';
+const front = 'src/console/backend/console-front.ts';
+const visitor = 'src/console/backend/console-user.ts';
 const access = (test: string) => ({ file: 'console/access.test.ts', test });
 
 const all: readonly Omit<Mutant, 'traps'>[] = [
@@ -59,7 +59,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-ignores-acl',
-    file: 'src/front/console/znode-space.ts',
+    file: 'src/console/backend/znode-space.ts',
     from: 'return isSignedIn || allows(',
     to: 'return true || allows(',
     killer: access('the ACL of a znode'),
@@ -67,7 +67,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-search-checks-only-parent',
-    file: 'src/front/console/znode-space.ts',
+    file: 'src/console/backend/znode-space.ts',
     from: 'isOpen &&= mayRead(',
     to: 'isOpen = mayRead(',
     killer: access('the ACL of a znode'),
@@ -75,7 +75,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-search-names-hidden-place',
-    file: 'src/front/console/key-questions.ts',
+    file: 'src/console/backend/key-queries.ts',
     from: "if (key !== '') isEnough",
     to: 'isEnough',
     killer: access('does not name a hidden znode'),
@@ -83,7 +83,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-streams-without-limit',
-    file: 'src/front/console/event-streams.ts',
+    file: 'src/console/backend/event-streams.ts',
     from: 'if (total > unsentBytesMax)',
     to: 'if (false)',
     killer: access('hold a limited number of bytes'),
@@ -91,7 +91,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-overwrites',
-    file: 'src/front/console/actions.ts',
+    file: 'src/console/backend/actions.ts',
     from: 'if (expected !== null) {',
     to: 'if (false) {',
     killer: { file: 'console/questions.test.ts', test: 'only over what was seen' },
@@ -99,7 +99,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-ignores-acls-for-writes',
-    file: 'src/front/console/actions.ts',
+    file: 'src/console/backend/actions.ts',
     from: 'isSuper: means.isSignedIn',
     to: 'isSuper: true',
     killer: access('ACLs protect znodes from changes'),

@@ -9,7 +9,7 @@ export const distanceMutants: readonly Mutant[] = [
   {
     name: 'heartbeats-behind-entries',
     traps: [],
-    file: 'src/transport/api/transport-options.ts',
+    file: 'src/p2p/transport-options.ts',
     from: "new Set<Channel>([\n  'entries',\n",
     to: 'new Set<Channel>([\n',
     killer: { file: 'transport/distance.test.ts', test: 'a heartbeat does not wait' },

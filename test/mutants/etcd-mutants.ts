@@ -5,10 +5,10 @@
 
 import type { Mutant } from './mutant.js';
 
-const kv = 'src/front/etcd/kv-service.ts';
-const watch = 'src/front/etcd/watch-service.ts';
-const errors = 'src/front/etcd/etcd-errors.ts';
-const local = 'src/front/base/local-state.ts';
+const kv = 'src/compat/etcd/kv-service.ts';
+const watch = 'src/compat/etcd/watch-service.ts';
+const errors = 'src/compat/etcd/etcd-errors.ts';
+const local = 'src/api/base/local-state.ts';
 const worlds = { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' };
 const watchStart = { file: 'etcd/watch-start.test.ts', test: 'cannot catch up begins no watch' };
 const version = { file: 'etcd/etcd-front.test.ts', test: 'the version is that of etcd' };
@@ -17,7 +17,7 @@ const version = { file: 'etcd/etcd-front.test.ts', test: 'the version is that of
 const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-without-version-page',
-    file: 'src/front/etcd/etcd-pages.ts',
+    file: 'src/compat/etcd/etcd-pages.ts',
     from: "'/version':",
     to: "'/v3/version':",
     killer: version,
@@ -25,7 +25,7 @@ const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-empty-version',
-    file: 'src/front/etcd/maintenance-service.ts',
+    file: 'src/compat/etcd/maintenance-service.ts',
     from: 'version: etcdVersion,',
     to: "version: '',",
     killer: version,
@@ -167,7 +167,7 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-write-repeated-in-a-new-session',
-    file: 'src/front/base/server-session.ts',
+    file: 'src/api/base/server-session.ts',
     from: 'if (this.#session === 0 || hasGap) this',
     to: 'for (const write of open) write.isInDoubt = false; this.#session = 0; if (open) this',
     killer: worlds,
@@ -183,7 +183,7 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-lock-without-waiting',
-    file: 'src/front/grpc/lock-turn.ts',
+    file: 'src/api/base/lock-turn.ts',
     from: 'if (farthest === undefined) return',
     to: 'if (farthest !== null) return',
     killer: worlds,
@@ -191,7 +191,7 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-renewal-promises-too-much',
-    file: 'src/front/etcd/lease-service.ts',
+    file: 'src/compat/etcd/lease-service.ts',
     from: 'TTL: Math.floor(ttlMillis / 1000) }',
     to: 'TTL: Math.floor(ttlMillis / 1000) * 9 }',
     killer: worlds,
@@ -199,7 +199,7 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-term-lost-with-the-leader',
-    file: 'src/front/etcd/etcd-context.ts',
+    file: 'src/compat/etcd/etcd-context.ts',
     from: 'raft_term: term }',
     to: 'raft_term: this.replica.leaderless() === null ? term : 0 }',
     killer: worlds,
@@ -226,7 +226,7 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-read-behind-a-revocation',
-    file: 'src/front/grpc/guarded-calls.ts',
+    file: 'src/api/base/guarded-calls.ts',
     from: 'if (this.#mayAnswer()) this.#call.reply',
     to: 'this.#call.reply',
     killer: worlds,

@@ -4,7 +4,7 @@
 
 import type { Mutant } from './mutant.js';
 
-const session = 'src/front/base/server-session.ts';
+const session = 'src/api/base/server-session.ts';
 const sessionTest = 'front/server-session.test.ts';
 const apiTest = 'front/quorate-api.test.ts';
 const etcdTest = 'etcd/etcd-front.test.ts';
@@ -23,7 +23,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'watches-collect-together',
     traps: [],
-    file: 'src/front/etcd/watch-service.ts',
+    file: 'src/compat/etcd/watch-service.ts',
     from: 'this.#collecting.id === id',
     to: 'id >= 0',
     killer: { file: 'etcd/watch-limits.test.ts', test: 'one after the other' },
@@ -32,7 +32,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'watches-without-limit',
     traps: [],
-    file: 'src/front/etcd/watch-service.ts',
+    file: 'src/compat/etcd/watch-service.ts',
     from: 'this.#call.account?.keep(cost);',
     to: '',
     killer: { file: 'etcd/watch-limits.test.ts', test: 'above the share' },
@@ -41,7 +41,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'gathered-puts-overtaken',
     traps: [],
-    file: 'src/front/base/gathered-puts.ts',
+    file: 'src/api/base/gathered-puts.ts',
     from: 'this.flush();\n      return this.#execute(order, answer);',
     to: 'return this.#execute(order, answer);',
     killer: { file: sessionTest, test: 'keep their order' },
@@ -50,7 +50,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'gathered-puts-share-a-reply',
     traps: [],
-    file: 'src/front/base/gathered-puts.ts',
+    file: 'src/api/base/gathered-puts.ts',
     from: '(answers[at] as WriteAnswer)',
     to: '(answers[answers.length - 1 - at] as WriteAnswer)',
     killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
@@ -113,7 +113,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'lock-granted-after-its-lease',
     traps: [],
-    file: 'src/front/grpc/lock-turn.ts',
+    file: 'src/api/base/lock-turn.ts',
     from: 'own?.[0]?.createRevision !== createRevision',
     to: 'own?.[0]?.createRevision === -createRevision',
     killer: { file: apiTest, test: 'whose lease ends' },
@@ -122,7 +122,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'place-taken-from-a-repeat',
     traps: [],
-    file: 'src/front/grpc/lock-turn.ts',
+    file: 'src/api/base/lock-turn.ts',
     from: 'conditional(remove, createRevision)',
     to: 'conditional(remove, undefined)',
     killer: { file: apiTest, test: 'a cancelled call does not take the lock' },
@@ -140,7 +140,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'fence-without-token',
     traps: [],
-    file: 'src/front/quorate/calls.ts',
+    file: 'src/api/quorate/calls.ts',
     from: 'token === 0',
     to: 'token < 0',
     killer: { file: apiTest, test: 'wrong requests are refused' },
@@ -149,7 +149,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'range-cut-short',
     traps: [],
-    file: 'src/front/etcd/whole-ranges.ts',
+    file: 'src/compat/etcd/whole-ranges.ts',
     from: 'return result.more && result.keys',
     to: 'return !result.more && op.limit < 0 && result.keys',
     killer: { file: etcdTest, test: 'a range of any size' },
@@ -158,7 +158,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'pages-of-several-revisions',
     traps: [],
-    file: 'src/front/etcd/kv-service.ts',
+    file: 'src/compat/etcd/kv-service.ts',
     from: 'revision: op.revision || revision',
     to: 'revision: op.revision',
     killer: { file: etcdTest, test: 'a range of any size' },
@@ -167,7 +167,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'progress-before-the-start',
     traps: [],
-    file: 'src/front/etcd/watch-service.ts',
+    file: 'src/compat/etcd/watch-service.ts',
     from: 'Math.max(startRevision, createdAt)',
     to: 'Math.min(startRevision, createdAt)',
     killer: { file: etcdTest, test: 'all watches have begun' },
@@ -176,7 +176,7 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'certificate-not-needed',
     traps: [],
-    file: 'src/transport/clients/http-access.ts',
+    file: 'src/listener/connections/http-access.ts',
     from: 'rejectUnauthorized: certificates.isClientCertOptional !== true',
     to: 'rejectUnauthorized: false',
     killer: { file: 'access/tls-logins.test.ts', test: 'can require a certificate' },

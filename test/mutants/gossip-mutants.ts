@@ -215,7 +215,7 @@ export const gossipMutants: readonly Mutant[] = [
   {
     name: 'mdns-asks-once',
     traps: [],
-    file: 'src/transport/discovery/mdns.ts',
+    file: 'src/p2p/discovery/mdns.ts',
     from: 'const againMillis: readonly number[] = [250, 500, 750, 1000, 3000];',
     to: 'const againMillis: readonly number[] = [];',
     killer: { file: 'transport/mdns.test.ts', test: 'it asks several times in the first seconds' },

@@ -51,7 +51,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'limit-watches-per-connection',
-    file: 'src/front/base/user-limits.ts',
+    file: 'src/api/base/user-limits.ts',
     from: 'open += each.size;',
     to: 'open = own.size;',
     killer: atServer('count together'),
@@ -59,7 +59,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'audit-write-of-closed-connection-missed',
-    file: 'src/front/zookeeper/connection.ts',
+    file: 'src/compat/zookeeper/connection.ts',
     from: "?.audited?.('unknown')",
     to: '',
     killer: atServer('the audit log has'),
@@ -75,7 +75,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'flood-useless-frames-unlimited',
-    file: 'src/front/grpc/http2-session.ts',
+    file: 'src/listener/http/http2-session.ts',
     from: 'if (bytesRead > this.#allowedBytes) this.#cut();',
     to: '',
     killer: { file: 'front/floods.test.ts', test: 'floods are ended' },
@@ -83,7 +83,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'flood-ended-session-kept',
-    file: 'src/front/grpc/http2-session.ts',
+    file: 'src/listener/http/http2-session.ts',
     from: 'this.#probe(nowMillis);',
     to: '',
     killer: { file: 'front/http2-session.test.ts', test: 'that Node does not report' },
@@ -99,7 +99,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'admission-large-message-without-login',
-    file: 'src/front/grpc/guarded-calls.ts',
+    file: 'src/api/base/guarded-calls.ts',
     from: 'passFor(sender, receiver).isLoggedIn',
     to: 'passFor(sender, receiver) !== null',
     killer: attacked('a large message needs a login'),
@@ -107,7 +107,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'admission-large-znode-request-without-login',
-    file: 'src/front/zookeeper/admission.ts',
+    file: 'src/compat/zookeeper/admission.ts',
     from: '!restores || length > setWatchesBytesMax',
     to: 'false',
     killer: attacked('a large message needs a login'),
@@ -115,7 +115,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'admission-znode-write-proposed-unchecked',
-    file: 'src/front/zookeeper/access.ts',
+    file: 'src/compat/zookeeper/access.ts',
     from: 'this.#pass.denial(() => needOf(one)) !== null',
     to: 'needOf(one) === null',
     killer: attacked('only those with a permission'),
@@ -123,7 +123,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'admission-sessions-unlimited',
-    file: 'src/front/zookeeper/access.ts',
+    file: 'src/compat/zookeeper/access.ts',
     from: 'this.#gate.hasUsers && !this.isLoggedIn;',
     to: 'false;',
     killer: attacked('at a limited rate'),
@@ -147,7 +147,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'admission-answers-between-writes-unlimited',
-    file: 'src/front/zookeeper/open-requests.ts',
+    file: 'src/compat/zookeeper/open-requests.ts',
     from: 'if (this.#reservedBytes >= reservedBytesMax) return true;',
     to: '',
     killer: { file: 'zookeeper/front.test.ts', test: 'reads between two writes' },

@@ -40,7 +40,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'waits-for-the-wrong-one',
     traps: [],
-    file: 'src/front/grpc/lock-turn.ts',
+    file: 'src/api/base/lock-turn.ts',
     from: '{ ...older, descending: true,',
     to: '{ ...older, descending: false,',
     killer: { file: locksTest, test: 'waiters have it in the order in which they came' },
@@ -49,7 +49,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'first-because-one-has-gone',
     traps: [],
-    file: 'src/front/grpc/lock-turn.ts',
+    file: 'src/api/base/lock-turn.ts',
     from: 'revision + 1, look);',
     to: 'revision + 1, () => this.#end()?.(null));',
     killer: { file: locksTest, test: 'a waiter that gives up leaves its place' },
@@ -94,7 +94,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'semaphore-watches-one-key',
     traps: [],
-    file: 'src/front/grpc/lock-turn.ts',
+    file: 'src/api/base/lock-turn.ts',
     from: 'end: holders === 1 ? null : key }',
     to: 'end: null }',
     killer: { file: 'client/semaphore.test.ts', test: 'whichever holder leaves' },
@@ -103,7 +103,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'holders-disagree',
     traps: [],
-    file: 'src/front/quorate/lock-methods.ts',
+    file: 'src/api/quorate/lock-methods.ts',
     from: "return { op: 'txn', compares, success, failure: [] };",
     to: "return { op: 'txn', compares: compares.slice(9), success, failure: [] };",
     killer: { file: 'client/semaphore.test.ts', test: 'another number of holders is refused' },

@@ -21,7 +21,7 @@ export const maintenanceMutants: readonly Mutant[] = [
   {
     name: 'snapshot-values-overwritten',
     traps: [],
-    file: 'src/server/migration/etcd-storage.ts',
+    file: 'src/server/etcd-files/etcd-storage.ts',
     from: '  const buckets = yield* bucketsOf',
     to: '  keys.done();\n  const buckets = yield* bucketsOf',
     killer: { file: 'migration/etcd-storage.test.ts', test: 'do not change a snapshot' },
@@ -30,7 +30,7 @@ export const maintenanceMutants: readonly Mutant[] = [
   {
     name: 'snapshot-without-back-pressure',
     traps: [],
-    file: 'src/front/etcd/long-calls.ts',
+    file: 'src/compat/etcd/long-calls.ts',
     from: ' && !isFull(call, queuedBytesMax)',
     to: '',
     killer: { file: 'etcd/long-calls.test.ts', test: 'only as fast as its client reads' },
@@ -39,7 +39,7 @@ export const maintenanceMutants: readonly Mutant[] = [
   {
     name: 'cancelled-snapshot-stays-frozen',
     traps: [],
-    file: 'src/front/etcd/long-calls.ts',
+    file: 'src/compat/etcd/long-calls.ts',
     from: '    call.onCancelled(stop);\n',
     to: '',
     killer: { file: 'etcd/long-calls.test.ts', test: 'frees its place' },
@@ -102,7 +102,7 @@ export const maintenanceMutants: readonly Mutant[] = [
   {
     name: 'fragment-loses-previous-value',
     traps: [],
-    file: 'src/front/etcd/watch-service.ts',
+    file: 'src/compat/etcd/watch-service.ts',
     from: 'more ? events.splice(-1) : []',
     to: '[]',
     killer: reference,

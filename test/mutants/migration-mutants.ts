@@ -17,7 +17,7 @@ export const migrationMutants: readonly Mutant[] = [
   {
     name: 'imported-log-with-a-gap',
     traps: [],
-    file: 'src/server/migration/zookeeper-import.ts',
+    file: 'src/admin/zookeeper/zookeeper-import.ts',
     from: 'zxid !== last + 1 && !beginsEpoch',
     to: 'false',
     killer: moved,
@@ -26,7 +26,7 @@ export const migrationMutants: readonly Mutant[] = [
   {
     name: 'imported-create-keeps-a-newer-node',
     traps: [],
-    file: 'src/server/migration/zookeeper-replay.ts',
+    file: 'src/admin/zookeeper/zookeeper-replay.ts',
     from: 'const ofParent = { creates: reader.int(), pzxid: zxid };',
     to: 'const ofParent = { creates: reader.int(), pzxid: zxid };\n    if (nodes.get(path)) return;',
     killer: { file: 'migration/zookeeper-replay.test.ts', test: 'a log gives the same nodes' },

@@ -38,7 +38,7 @@ export const processMutants: readonly Mutant[] = [
   {
     name: 'full-server-shuts-operators-out',
     traps: [],
-    file: 'src/front/quorate/batch.ts',
+    file: 'src/api/quorate/batch.ts',
     from: 'this.#clientsMax !== null && !forOperators.has(name)',
     to: 'this.#clientsMax !== null',
     killer: { file: fullServer, test: 'operators are served by a full server' },

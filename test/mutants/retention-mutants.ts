@@ -111,7 +111,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'waiting-write-floods-the-log',
-    file: 'src/front/base/server-session.ts',
+    file: 'src/api/base/server-session.ts',
     from: 'error.retryAfterMillis ?? 0',
     to: '0',
     killer: { file: 'machine/user-holdings.test.ts', test: 'only twice a second' },

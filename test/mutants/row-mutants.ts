@@ -113,7 +113,7 @@ export const rowMutants: readonly Mutant[] = [
   {
     name: 'long-range-sent-without-waiting',
     traps: [],
-    file: 'src/front/etcd/long-ranges.ts',
+    file: 'src/compat/etcd/long-ranges.ts',
     from: 'call.queuedBytes >= queuedBytesMax',
     to: 'false',
     killer: { file: 'etcd/long-ranges.test.ts', test: 'pages without memory are read again' },
@@ -122,7 +122,7 @@ export const rowMutants: readonly Mutant[] = [
   {
     name: 'lease-lists-the-keys-between-its-own',
     traps: [],
-    file: 'src/front/etcd/lease-service.ts',
+    file: 'src/compat/etcd/lease-service.ts',
     from: 'lease === ID',
     to: 'true',
     killer: { file: 'etcd/etcd-front.test.ts', test: 'a lease lists all its keys' },
@@ -131,7 +131,7 @@ export const rowMutants: readonly Mutant[] = [
   {
     name: 'long-tls-write',
     traps: [],
-    file: 'src/transport/clients/short-writes.ts',
+    file: 'src/listener/connections/short-writes.ts',
     from: 'chunk.length <= writeBytesMax',
     to: 'true',
     killer: { file: 'transport/short-writes.test.ts', test: 'long writes, and many short ones' },

@@ -99,7 +99,7 @@ export const spaceMutants: readonly Mutant[] = [
   {
     name: 'watch-collects-any-revision',
     traps: [],
-    file: 'src/front/etcd/watch-service.ts',
+    file: 'src/compat/etcd/watch-service.ts',
     from: 'watch.request.fragment || isTooLarge',
     to: 'watch.request.fragment',
     killer: { file: 'etcd/watch-limits.test.ts', test: 'a revision that is too large' },
@@ -108,7 +108,7 @@ export const spaceMutants: readonly Mutant[] = [
   {
     name: 'watch-ignores-previous-values',
     traps: [],
-    file: 'src/front/etcd/watch-service.ts',
+    file: 'src/compat/etcd/watch-service.ts',
     from: 'sum + watchedBytes(row)',
     to: "sum + (row.kind === 'previous' ? 0 : watchedBytes(row))",
     killer: { file: 'etcd/watch-limits.test.ts', test: 'a previous value counts' },

@@ -30,7 +30,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: 'behind-counts-as-told',
     traps: [54],
-    file: 'src/front/quorate/watch-method.ts',
+    file: 'src/api/quorate/watch-method.ts',
     from: 'late.has(id) || ',
     to: '',
     killer: { file: 'front/watch.test.ts', test: 'is behind, ahead, or within' },

@@ -6,10 +6,10 @@ import type { Mutant } from './mutant.js';
 
 const znodes = 'src/machine/znodes/znodes.ts';
 const tree = 'src/machine/znodes/znode-tree.ts';
-const connection = 'src/front/zookeeper/connection.ts';
-const connections = 'src/front/zookeeper/connections.ts';
-const reads = 'src/front/zookeeper/reads.ts';
-const authentication = 'src/front/zookeeper/authentication.ts';
+const connection = 'src/compat/zookeeper/connection.ts';
+const connections = 'src/compat/zookeeper/connections.ts';
+const reads = 'src/compat/zookeeper/reads.ts';
+const authentication = 'src/compat/zookeeper/authentication.ts';
 
 const machine = (test: string): Mutant['killer'] => ({ file: 'machine/znodes.test.ts', test });
 const front = (test: string): Mutant['killer'] => ({ file: 'zookeeper/front.test.ts', test });
@@ -165,7 +165,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-one-shot-watch-stays',
-    file: 'src/front/zookeeper/watches.ts',
+    file: 'src/compat/zookeeper/watches.ts',
     from: 'kinds & ~(wanted & (data | children))',
     to: 'kinds',
     killer: front('and only once'),
@@ -173,7 +173,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-events-without-acl',
-    file: 'src/front/zookeeper/watches.ts',
+    file: 'src/compat/zookeeper/watches.ts',
     from: 'isInAcl && ',
     to: '',
     killer: front('that it may not read'),
@@ -205,7 +205,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-renewed-before-applied',
-    file: 'src/front/zookeeper/renewals.ts',
+    file: 'src/compat/zookeeper/renewals.ts',
     from: 'if (error !== null) return;',
     to: '',
     killer: front('applies no renewals'),
@@ -229,7 +229,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-memory-unlimited',
-    file: 'src/front/zookeeper/admission.ts',
+    file: 'src/compat/zookeeper/admission.ts',
     from: 'this.account.hold(bytes - this.#heldBytes);',
     to: '',
     killer: front('the memory of all connections'),
@@ -237,7 +237,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-closed-cluster-serves-all',
-    file: 'src/transport/clients/zookeeper-access.ts',
+    file: 'src/listener/connections/zookeeper-access.ts',
     from: "if (isClosed) return fault('secret');",
     to: '',
     killer: server('a server that is not open'),
@@ -245,7 +245,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-open-by-default',
-    file: 'src/transport/clients/client-acceptor.ts',
+    file: 'src/listener/connections/client-acceptor.ts',
     from: 'zooKeeper?.isOpen ? null',
     to: 'zooKeeper ? null',
     killer: server('with trusted authorities'),
@@ -336,7 +336,7 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'multi-read-repeats-long-lists',
-    file: 'src/front/zookeeper/reads.ts',
+    file: 'src/compat/zookeeper/reads.ts',
     from: 'children += multiReadChildrenMax / longListsMax;',
     to: '',
     killer: { file: 'zookeeper/front.test.ts', test: 'five lists that are too long' },

@@ -7,14 +7,14 @@
 import * as http from 'node:http';
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
+import type { Api, Backend } from '../../src/api/base/api.js';
+import { quorateApi } from '../../src/api/quorate/quorate-api.js';
 import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../src/base/limits.js';
 import { silentLog } from '../../src/base/log.js';
-import { etcdApi } from '../../src/front/etcd/etcd-api.js';
-import type { Api, Backend } from '../../src/front/grpc/api.js';
-import { quorateApi } from '../../src/front/quorate/quorate-api.js';
+import { etcdApi } from '../../src/compat/etcd/etcd-api.js';
 import type { Method } from '../../src/grpc/methods.js';
 import { decode } from '../../src/grpc/protobuf.js';
-import { nodeClock as clock } from '../../src/transport/api/node-clock.js';
+import { nodeClock as clock } from '../../src/network/node-clock.js';
 import { callBatch, callGrpc, jsonOf, openBatch, requestBytes } from '../access/callers.js';
 import * as operations from '../access/operations.js';
 import { EtcdClient } from '../etcd/etcd-client.js';

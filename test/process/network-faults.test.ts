@@ -8,7 +8,7 @@
 // time limit: 120 s
 
 import { peerProtocol } from '../../src/replica/peers.js';
-import '../../src/transport/patches/node-shim.js';
+import '../../src/p2p/patches/node-shim.js';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import * as net from 'node:net';
@@ -21,13 +21,9 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { bulkChannels, channelProtocols } from '../../src/transport/api/transport-options.js';
-import { clientTls, offerOf } from '../../src/transport/clients/client-encryption.js';
-import {
-  frameHeaderBytes,
-  frameKind,
-  writeFrameHeader,
-} from '../../src/transport/streams/framing.js';
+import { clientTls, offerOf } from '../../src/network/client-encryption.js';
+import { frameHeaderBytes, frameKind, writeFrameHeader } from '../../src/p2p/streams/framing.js';
+import { bulkChannels, channelProtocols } from '../../src/p2p/transport-options.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
 import { sample } from '../soak.js';

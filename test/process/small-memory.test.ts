@@ -16,7 +16,7 @@ import * as assert from 'uvu/assert';
 import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
 import { mebibyte } from '../../src/base/units.js';
 import type { Client } from '../../src/client/client.js';
-import { questions } from '../../src/front/console/console-front.js';
+import { questions } from '../../src/console/backend/console-front.js';
 import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
 import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
 import * as quorate from '../../src/generated/quorate/v1/quorate.js';

@@ -7,13 +7,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import type { Transport } from '../../src/network/transport.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
 } from '../../src/replica/join/cluster-formation.js';
 import { Peers } from '../../src/replica/peers.js';
-import type { Transport } from '../../src/transport/api/transport.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, DiscoveryReply } from '../../src/wire/peer/peer-messages.js';
 import { VirtualClock } from '../client/virtual-clock.js';

@@ -7,10 +7,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
+import type { Transport } from '../../src/network/transport.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { ClusterJoin } from '../../src/replica/join/cluster-join.js';
 import type { Peers } from '../../src/replica/peers.js';
-import type { Transport } from '../../src/transport/api/transport.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Handshake, LinkPath } from '../../src/network/transport.js';
 import { ObservedAddresses } from '../../src/replica/peers.js';
-import type { Handshake, LinkPath } from '../../src/transport/api/transport.js';
 
 const handshake: Handshake = {
   protocol: 1,

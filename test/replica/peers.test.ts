@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Handshake, LinkPath, Transport } from '../../src/network/transport.js';
 import type { Configuration } from '../../src/raft/types.js';
 import { Peers, peerProtocol, type SelfIdentity } from '../../src/replica/peers.js';
-import type { Handshake, LinkPath, Transport } from '../../src/transport/api/transport.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 

@@ -11,7 +11,7 @@ import { StateHashing } from '../../src/replica/health/state-check.js';
 import type { Member } from '../../src/replica/member.js';
 import { LocalReads } from '../../src/replica/reads/local-reads.js';
 import { ReadHolds } from '../../src/replica/reads/read-holds.js';
-import { etcdStorage } from '../../src/server/migration/etcd-storage.js';
+import { etcdStorage } from '../../src/server/etcd-files/etcd-storage.js';
 import { Bench } from '../machine/fixtures.js';
 import { range, remove } from '../machine/key-ops.js';
 import { HandClock } from './hand-clock.js';

@@ -7,8 +7,8 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { openDataFolder } from '../../src/server/folder/data-folder.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 test('saves that come while another is under way do not meet; the last one counts', async () => {

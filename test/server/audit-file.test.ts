@@ -5,12 +5,12 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Audit } from '../../src/api/base/audit.js';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
-import { Audit } from '../../src/front/base/audit.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { AuditFile } from '../../src/server/audit-file.js';
 import { createServer } from '../../src/server/embed.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { withFolder } from './with-folder.js';
 
 test('a server that cannot write its audit log does not start', () =>

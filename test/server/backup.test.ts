@@ -10,13 +10,13 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type BackupSummary, saveBackup, verifyBackup } from '../../src/admin/backup.js';
+import { restoreBackup } from '../../src/admin/restore-backup.js';
+import { verifyFolder } from '../../src/admin/verify.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { type Client, connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
-import { type BackupSummary, saveBackup, verifyBackup } from '../../src/server/offline/backup.js';
-import { restoreBackup } from '../../src/server/offline/restore-backup.js';
-import { verifyFolder } from '../../src/server/offline/verify.js';
 import type { Server } from '../../src/server/server.js';
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));

@@ -6,13 +6,13 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { inspectFolder } from '../../src/admin/inspect.js';
 import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
 import { bootstrapRecord } from '../../src/membership/bootstrap/bootstrap-record.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { bootstrapAlone, randomHex, sha256 } from '../../src/server/folder/bootstrap.js';
 import { type OpenFolder, openDataFolder } from '../../src/server/folder/data-folder.js';
-import { inspectFolder } from '../../src/server/offline/inspect.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { withFolder } from './with-folder.js';
 

@@ -9,11 +9,11 @@ import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { openSurvivor } from '../../src/admin/rescue.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { openDataFolder } from '../../src/server/folder/data-folder.js';
-import { openSurvivor } from '../../src/server/offline/rescue.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { saveManifest } from '../../src/storage/segments/manifest.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { base } from '../machine/fixtures.js';
 import { command, EventLog } from '../storage/wal-fixture.js';
 

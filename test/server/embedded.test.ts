@@ -14,9 +14,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { newSecretText } from '../../src/network/network-secret.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
-import { newSecretText } from '../../src/transport/gate/network-secret.js';
 import type { Consistency } from '../../src/wire/client/client-messages.js';
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-embedded-'));

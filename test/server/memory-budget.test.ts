@@ -8,8 +8,8 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { checkMemory, checkSpace } from '../../src/admin/doctor/machine-checks.js';
 import { connect } from '../../src/client/connect.js';
-import { checkMemory, checkSpace } from '../../src/server/doctor/machine-checks.js';
 import { createServer } from '../../src/server/embed.js';
 import { memoryBudget } from '../../src/server/memory-budget.js';
 

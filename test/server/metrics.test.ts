@@ -11,11 +11,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Meters } from '../../src/base/meters.js';
 import { connect } from '../../src/client/connect.js';
-import { HttpFront } from '../../src/front/http/http-front.js';
-import { metricsText } from '../../src/front/http/metrics.js';
+import { HttpFront } from '../../src/listener/metrics/http-front.js';
+import { metricsText } from '../../src/listener/metrics/metrics.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { createServer } from '../../src/server/embed.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { CollectedLog } from '../transport/transport-world.js';
 

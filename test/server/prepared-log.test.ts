@@ -7,11 +7,11 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { nodeClock } from '../../src/network/node-clock.js';
 import type { Membership } from '../../src/raft/types.js';
 import { bootstrapAlone } from '../../src/server/folder/bootstrap.js';
 import { type OpenFolder, openDataFolder } from '../../src/server/folder/data-folder.js';
 import { segmentBytesMaxDefault } from '../../src/storage/log/log-store.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { withFolder } from './with-folder.js';
 

@@ -7,9 +7,9 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { type OpenFolder, openDataFolder } from '../../src/server/folder/data-folder.js';
 import { markRanTwice } from '../../src/server/folder/ran-twice.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 const reason =

@@ -5,17 +5,18 @@
  */
 
 import { crc32 } from 'node:zlib';
+import { saveBackup } from '../../src/admin/backup.js';
+import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { connect } from '../../src/client/connect.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { Machine } from '../../src/machine/machine.js';
 import { machineVersions } from '../../src/machine/versions.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import type { Entry, LogBase, Membership } from '../../src/raft/types.js';
 import { restoreMachine } from '../../src/replica/consensus/restore.js';
 import { createServer } from '../../src/server/embed.js';
-import { promised } from '../../src/server/folder/disk-faults.js';
+import { promised } from '../../src/server/folder/disk-errors.js';
 import { newHash } from '../../src/server/folder/snapshots.js';
-import { saveBackup } from '../../src/server/offline/backup.js';
-import { restoreBackup } from '../../src/server/offline/restore-backup.js';
 import type { Done } from '../../src/storage/disk/disk.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import {
@@ -28,7 +29,6 @@ import { reserveName } from '../../src/storage/log/disk-space-guard.js';
 import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { writeWhole } from '../../src/storage/segments/segment-files.js';
 import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';

@@ -10,11 +10,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Log, LogFields } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { closeOpened } from '../../src/replica/data-folder.js';
 import { createServer } from '../../src/server/embed.js';
 import { openDataFolder } from '../../src/server/folder/data-folder.js';
 import type { Server } from '../../src/server/server.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { withFolder } from './with-folder.js';
 
 /** Keeps what is told, with its fields. */

@@ -10,12 +10,12 @@ import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
 import { storeScrub } from '../../src/server/folder/store-scrub.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { Scrubber } from '../../src/storage/offline/scrubber.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
-import { nodeClock } from '../../src/transport/api/node-clock.js';
 import { within } from '../process/servers.js';
 import { close, newDirectory, numbered, write } from '../storage/store-fixture.js';
 

@@ -13,13 +13,9 @@ import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type Finding, type VerifiedFolder, verifyFolder } from '../../src/admin/verify.js';
 import { Rng } from '../../src/base/rng.js';
-import { promised } from '../../src/server/folder/disk-faults.js';
-import {
-  type Finding,
-  type VerifiedFolder,
-  verifyFolder,
-} from '../../src/server/offline/verify.js';
+import { promised } from '../../src/server/folder/disk-errors.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import {
   type Identity,

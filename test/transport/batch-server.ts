@@ -5,7 +5,7 @@
 import { performServerHandshake, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { MessageSplitter, prefixOf } from '../../src/grpc/message-splitter.js';
-import type { ClientStream } from '../../src/transport/api/transport.js';
+import type { ClientStream } from '../../src/network/transport.js';
 
 /** Serves a connection. @param accepted gets each of its calls */
 export function serveBatches(socket: Socket, accepted: (stream: ClientStream) => void): void {

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClientStream } from '../../src/transport/api/transport.js';
-import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
+import { createClientDialer } from '../../src/client/link/client-dialer.js';
+import type { ClientStream } from '../../src/network/transport.js';
 import { freePort } from '../process/free-port.js';
 import { quick, rejection } from './contract-world.js';
 import { type Server, startServer } from './hostile-world.js';

@@ -9,15 +9,11 @@ import { connect, Socket } from 'node:net';
 import * as tls from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
-import {
-  clientProtocol,
-  clientTls,
-  offerOf,
-} from '../../src/transport/clients/client-encryption.js';
-import { FairQueue } from '../../src/transport/clients/fair-queue.js';
-import { type Protocol, protocolOf } from '../../src/transport/clients/new-connection.js';
-import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
+import { createClientDialer } from '../../src/client/link/client-dialer.js';
+import { FairQueue } from '../../src/listener/connections/fair-queue.js';
+import { type Protocol, protocolOf } from '../../src/listener/connections/new-connection.js';
+import { clientProtocol, clientTls, offerOf } from '../../src/network/client-encryption.js';
+import { newSecretText, parseSecret } from '../../src/network/network-secret.js';
 import { freePort } from '../process/free-port.js';
 import { rejection } from './contract-world.js';
 import { besiege, type Server, startServer } from './hostile-world.js';

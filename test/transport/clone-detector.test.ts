@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Claimant, CloneDetector } from '../../src/transport/peers/clone-detector.js';
+import { type Claimant, CloneDetector } from '../../src/p2p/peers/clone-detector.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 
 const common: Omit<Handshake, 'life' | 'addresses'> = {

@@ -7,9 +7,9 @@ import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LogFields } from '../../src/base/log.js';
-import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import { tickMillis } from '../../src/transport/api/transport-options.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+import { generatePeerKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
+import { tickMillis } from '../../src/p2p/transport-options.js';
 import { bothUp, down, type Peer, up } from './contract-world.js';
 import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.js';
 

@@ -3,7 +3,7 @@
  * suite, and how two peers are linked.
  */
 
-import type { Transport } from '../../src/transport/api/transport.js';
+import type { Transport } from '../../src/network/transport.js';
 import { bytes, Owner, within } from './transport-world.js';
 
 /** A server of the suite. */

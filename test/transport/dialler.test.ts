@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Clock } from '../../src/base/clock.js';
 import { Rng } from '../../src/base/rng.js';
-import { Dialler } from '../../src/transport/peers/dialler.js';
+import { Dialler } from '../../src/p2p/peers/dialler.js';
 
 const test = suite('dialler');
 

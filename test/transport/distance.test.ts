@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import type { Transport } from '../../src/transport/api/transport.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+import type { Transport } from '../../src/network/transport.js';
+import { generatePeerKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
 import { slowPath, type Way } from './slow-path.js';
 import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.js';
 

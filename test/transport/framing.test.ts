@@ -11,7 +11,7 @@ import {
   frameHeaderBytes,
   frameKind,
   writeFrameHeader,
-} from '../../src/transport/streams/framing.js';
+} from '../../src/p2p/streams/framing.js';
 
 const test = suite('framing');
 

@@ -14,12 +14,12 @@ import {
   gossipMessageBytesMax,
   gossipNonceBytes,
   pruneSecondsMax,
-} from '../../src/transport/discovery/gossip-filter.js';
+} from '../../src/p2p/discovery/gossip-filter.js';
 import {
   GossipRateLimiter,
   GossipReader,
   gossipFrameBytesMax,
-} from '../../src/transport/discovery/gossip-rate-limiter.js';
+} from '../../src/p2p/discovery/gossip-rate-limiter.js';
 
 const test = suite('bounds on gossip messages');
 

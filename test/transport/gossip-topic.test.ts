@@ -11,7 +11,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { frameKind } from '../../src/transport/streams/framing.js';
+import { frameKind } from '../../src/p2p/streams/framing.js';
 import { frame, handshake, intruder, type Server, startServer } from './hostile-world.js';
 import { bytes, within } from './transport-world.js';
 

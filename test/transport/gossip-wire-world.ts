@@ -4,7 +4,7 @@
 
 import { RPC } from '@chainsafe/libp2p-gossipsub/message';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
-import { frameKind } from '../../src/transport/streams/framing.js';
+import { frameKind } from '../../src/p2p/streams/framing.js';
 import { frame, handshake, intruder, type Server } from './hostile-world.js';
 import { bytes } from './transport-world.js';
 

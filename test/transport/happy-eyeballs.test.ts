@@ -6,7 +6,7 @@ import type { Connection, Libp2p } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { dialHappyEyeballs } from '../../src/transport/addresses/happy-eyeballs.js';
+import { dialHappyEyeballs } from '../../src/p2p/peers/happy-eyeballs.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { within } from './transport-world.js';
 

@@ -18,7 +18,7 @@ import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { yamuxInit } from '../../src/transport/patches/muxer-bounds.js';
+import { yamuxInit } from '../../src/p2p/patches/muxer-bounds.js';
 import { besiege, closeOf, intruder, rawConnection, type Server } from './hostile-world.js';
 import { within } from './transport-world.js';
 

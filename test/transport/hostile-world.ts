@@ -12,15 +12,11 @@ import { yamux } from '@libp2p/yamux';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import * as assert from 'uvu/assert';
-import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import type { Transport } from '../../src/transport/api/transport.js';
-import type { TransportOptions } from '../../src/transport/api/transport-options.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
-import {
-  frameHeaderBytes,
-  frameKind,
-  writeFrameHeader,
-} from '../../src/transport/streams/framing.js';
+import type { Transport } from '../../src/network/transport.js';
+import { generatePeerKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
+import { frameHeaderBytes, frameKind, writeFrameHeader } from '../../src/p2p/streams/framing.js';
+import type { TransportOptions } from '../../src/p2p/transport-options.js';
 import { encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
 import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.js';
 

@@ -9,7 +9,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { frameKind } from '../../src/transport/streams/framing.js';
+import { frameKind } from '../../src/p2p/streams/framing.js';
 import {
   besiege,
   closeOf,

@@ -6,7 +6,7 @@ import { LengthPrefixedDecoder } from '@libp2p/utils';
 import type { Uint8ArrayList } from 'uint8arraylist';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { spareLengthErrors } from '../../src/transport/patches/length-decoder.js';
+import { spareLengthErrors } from '../../src/p2p/patches/length-decoder.js';
 
 /** Decodes chunks of two-byte lengths; the frames, and how often the reader saw no bytes at all. */
 function decoded(chunks: readonly Uint8Array[]): { frames: number[][]; emptyReads: number } {

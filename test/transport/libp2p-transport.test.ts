@@ -5,10 +5,10 @@
 // long: it starts many real transports
 
 import { suite } from 'uvu';
-import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import type { Transport } from '../../src/transport/api/transport.js';
-import type { TransportOptions } from '../../src/transport/api/transport-options.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+import type { Transport } from '../../src/network/transport.js';
+import { generatePeerKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
+import type { TransportOptions } from '../../src/p2p/transport-options.js';
 import { freePort } from '../process/free-port.js';
 import type { ContractWorld } from './contract-world.js';
 import { transportContract } from './transport-contract.js';

@@ -4,7 +4,7 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Liveness } from '../../src/transport/streams/liveness.js';
+import { Liveness } from '../../src/p2p/streams/liveness.js';
 
 const test = suite('liveness');
 

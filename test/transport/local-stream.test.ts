@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
 import { encode } from '../../src/grpc/protobuf.js';
-import { localStreams } from '../../src/transport/api/local-stream.js';
+import { localStreams } from '../../src/network/local-stream.js';
 import { call } from '../front/batch-line.js';
 import { Talker } from '../front/talker.js';
 

@@ -10,16 +10,16 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test as testAnywhere } from 'uvu';
 import * as assert from 'uvu/assert';
-import { generatePeerKey, peerIdOfKey } from '../../src/transport/api/peer-key.js';
-import type { Transport } from '../../src/transport/api/transport.js';
-import { completeOptions } from '../../src/transport/api/transport-options.js';
+import type { Transport } from '../../src/network/transport.js';
 import {
   askAgain,
   type LocalDiscoveryInit,
   localDiscovery,
   Sightings,
-} from '../../src/transport/discovery/mdns.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+} from '../../src/p2p/discovery/mdns.js';
+import { generatePeerKey, peerIdOfKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
+import { completeOptions } from '../../src/p2p/transport-options.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { testWith } from '../requirements.js';
 import { CollectedLog, Owner, realClock, within } from './transport-world.js';

@@ -3,7 +3,7 @@
  */
 
 import { suite } from 'uvu';
-import type { Transport } from '../../src/transport/api/transport.js';
+import type { Transport } from '../../src/network/transport.js';
 import type { ContractWorld } from './contract-world.js';
 import { MemoryNetwork } from './memory-transport.js';
 import { transportContract } from './transport-contract.js';

@@ -1,5 +1,5 @@
 /**
- * A network in memory with the contract of src/transport/api/transport.ts, for tests of whoever is
+ * A network in memory with the contract of src/network/transport.ts, for tests of whoever is
  * based on it: links, handshakes, bounded queues, cuts and lost frames. Time is a
  * `Clock`, so a simulated one drives it without a socket or a thread. The same suite as for the
  * real transport (transport-contract.ts) holds it to the contract.
@@ -15,9 +15,9 @@ import type {
   PeerId,
   Transport,
   TransportHandlers,
-} from '../../src/transport/api/transport.js';
-import { channels } from '../../src/transport/api/transport-options.js';
-import { GossipCount } from '../../src/transport/discovery/gossip-count.js';
+} from '../../src/network/transport.js';
+import { GossipCount } from '../../src/p2p/discovery/gossip-count.js';
+import { channels } from '../../src/p2p/transport-options.js';
 import { FrameQueue } from './memory-queue.js';
 
 /** How a network of memory behaves. */

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
+import { newSecretText, parseSecret } from '../../src/network/network-secret.js';
 import { startServer } from './hostile-world.js';
 import { within } from './transport-world.js';
 

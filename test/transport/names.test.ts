@@ -8,10 +8,10 @@ import resolver from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { resolveHost } from '../../src/transport/addresses/addresses.js';
-import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import type { Transport } from '../../src/transport/api/transport.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+import { resolveHost } from '../../src/network/addresses.js';
+import type { Transport } from '../../src/network/transport.js';
+import { generatePeerKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
 import { CollectedLog, Owner, realClock, within } from './transport-world.js';
 
 const test = suite('names of servers');

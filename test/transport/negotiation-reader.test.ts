@@ -5,7 +5,7 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { NegotiationReader } from '../../src/transport/patches/negotiation-reader.js';
+import { NegotiationReader } from '../../src/p2p/patches/negotiation-reader.js';
 
 const test = suite('prologue reader');
 

@@ -9,8 +9,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { KeyedTokenBucket } from '../../src/base/token-bucket.js';
-import { Keystream, opens } from '../../src/transport/gate/keystream.js';
-import { newSecretText, parseSecret } from '../../src/transport/gate/network-secret.js';
+import { newSecretText, parseSecret } from '../../src/network/network-secret.js';
+import { Keystream, opens } from '../../src/p2p/guards/keystream.js';
 
 const test = suite('secrets of the network');
 

@@ -5,8 +5,8 @@
 import type { NetworkInterfaceInfo } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { OwnAddresses } from '../../src/transport/addresses/own-addresses.js';
-import { addressesMax } from '../../src/wire/bytes/address-list.js';
+import { addressesMax } from '../../src/encoding/address-list.js';
+import { OwnAddresses } from '../../src/network/own-addresses.js';
 
 type Interfaces = Record<string, readonly string[]>;
 

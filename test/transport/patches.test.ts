@@ -1,5 +1,5 @@
 /**
- * The versions of libp2p's packages that the workarounds of src/transport were made for: they use
+ * The versions of libp2p's packages that the workarounds of src/p2p were made for: they use
  * what their types do not promise. With another version look whether each workaround still finds
  * what it changes, measure again what docs/libp2p.md says of it, and only then change the row here.
  */
@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { yamux } from '@libp2p/yamux';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { quietLogger } from '../../src/transport/patches/quiet-logger.js';
+import { quietLogger } from '../../src/p2p/patches/quiet-logger.js';
 import { startServer } from './hostile-world.js';
 
 const patched: readonly (readonly [name: string, version: string, patches: string])[] = [
@@ -28,7 +28,7 @@ for (const [name, version, patches] of patched) {
     );
     assert.is(installed, version);
     for (const patch of patches.split(', ')) {
-      assert.ok(readFileSync(`src/transport/${patch}.ts`, 'utf8').includes('as unknown as'));
+      assert.ok(readFileSync(`src/p2p/${patch}.ts`, 'utf8').includes('as unknown as'));
     }
   });
 }

@@ -11,14 +11,14 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
-import { Keystream } from '../../src/transport/gate/keystream.js';
-import { NegotiationGuard } from '../../src/transport/gate/negotiation-guard.js';
+import { createClientDialer } from '../../src/client/link/client-dialer.js';
 import {
   type NetworkSecret,
   newSecretText,
   parseSecret,
-} from '../../src/transport/gate/network-secret.js';
+} from '../../src/network/network-secret.js';
+import { Keystream } from '../../src/p2p/guards/keystream.js';
+import { NegotiationGuard } from '../../src/p2p/guards/negotiation-guard.js';
 import {
   besiege,
   handshakeMillisMax,

@@ -11,10 +11,10 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import type { Transport } from '../../src/transport/api/transport.js';
-import { createClientDialer } from '../../src/transport/clients/client-dialer.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+import { createClientDialer } from '../../src/client/link/client-dialer.js';
+import type { Transport } from '../../src/network/transport.js';
+import { generatePeerKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
 import { bytes, CollectedLog, Owner, realClock, text, within } from './transport-world.js';
 
 const test = suite('transports in processes');
@@ -158,11 +158,11 @@ test('a process ends by itself once its transport is stopped', async () => {
 
 test('mDNS off: its code is not loaded; a client loads no libp2p before a dial', async () => {
   const rows: [string, string][] = [
-    ['peers/libp2p-transport.ts', '@libp2p/mdns'],
-    ['clients/client-dialer.ts', '/libp2p/'],
+    ['p2p/peers/libp2p-transport.ts', '@libp2p/mdns'],
+    ['client/link/client-dialer.ts', '/libp2p/'],
   ];
   for (const [file, absent] of rows) {
-    const source = fileURLToPath(new URL(`../../src/transport/${file}`, import.meta.url));
+    const source = fileURLToPath(new URL(`../../src/${file}`, import.meta.url));
     // The loader of the child lists what is imported.
     const hook = `export async function resolve(name, context, next) {
       const found = await next(name, context); console.log(found.url); return found; }`;

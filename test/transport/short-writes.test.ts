@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { Writable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keepWritesShort, writeBytesMax } from '../../src/transport/clients/short-writes.js';
+import { keepWritesShort, writeBytesMax } from '../../src/listener/connections/short-writes.js';
 
 /** Records its writes. Like a socket, it takes strings as they are. */
 function socketThatFailsAt(failing: number) {

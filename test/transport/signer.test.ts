@@ -6,8 +6,8 @@
 import { privateKeyFromProtobuf, publicKeyFromRaw } from '@libp2p/crypto/keys';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { generatePeerKey, peerIdOfKey } from '../../src/transport/api/peer-key.js';
-import { createSigner } from '../../src/transport/api/signer.js';
+import { generatePeerKey, peerIdOfKey } from '../../src/p2p/peer-key.js';
+import { createSigner } from '../../src/p2p/signer.js';
 import { bytes } from './transport-world.js';
 
 const test = suite('signatures');

@@ -4,14 +4,14 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { resolveAddresses, resolveHost } from '../../src/transport/addresses/addresses.js';
-import { plainHost } from '../../src/transport/addresses/socket-path.js';
-import { dialFault, secretFaults } from '../../src/transport/api/dial-fault.js';
-import { hiddenListener, listenFault } from '../../src/transport/api/listen-fault.js';
-import { generatePeerKey, peerIdOfKey } from '../../src/transport/api/peer-key.js';
-import { completeOptions, streamsFitting } from '../../src/transport/api/transport-options.js';
-import { serviceTag, sightedAddresses } from '../../src/transport/discovery/mdns.js';
-import { corkConnection } from '../../src/transport/patches/cork.js';
+import { resolveAddresses, resolveHost } from '../../src/network/addresses.js';
+import { dialFault, secretFaults } from '../../src/network/dial-error.js';
+import { hiddenListener, listenFault } from '../../src/network/listen-error.js';
+import { plainHost } from '../../src/network/socket-path.js';
+import { serviceTag, sightedAddresses } from '../../src/p2p/discovery/mdns.js';
+import { corkConnection } from '../../src/p2p/patches/cork.js';
+import { generatePeerKey, peerIdOfKey } from '../../src/p2p/peer-key.js';
+import { completeOptions, streamsFitting } from '../../src/p2p/transport-options.js';
 import { within } from './transport-world.js';
 
 const test = suite('small parts of the transport');

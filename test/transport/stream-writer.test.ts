@@ -6,13 +6,9 @@ import type { Stream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FrameReader, frameKind } from '../../src/transport/streams/framing.js';
-import { QueueUsage } from '../../src/transport/streams/send-queues.js';
-import {
-  type QueueRules,
-  StreamWriter,
-  TurnFlusher,
-} from '../../src/transport/streams/stream-writer.js';
+import { FrameReader, frameKind } from '../../src/p2p/streams/framing.js';
+import { QueueUsage } from '../../src/p2p/streams/send-queues.js';
+import { type QueueRules, StreamWriter, TurnFlusher } from '../../src/p2p/streams/stream-writer.js';
 import { bytes, realClock, text } from './transport-world.js';
 
 const test = suite('stream writer');

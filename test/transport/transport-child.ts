@@ -4,8 +4,8 @@
  * the end of its standard input; then it must end by itself.
  */
 
-import { generatePeerKey } from '../../src/transport/api/peer-key.js';
-import { createTransport } from '../../src/transport/peers/libp2p-transport.js';
+import { generatePeerKey } from '../../src/p2p/peer-key.js';
+import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
 import { CollectedLog, Owner, realClock } from './transport-world.js';
 
 const owner = new Owner('child');

@@ -13,7 +13,7 @@ import type {
   Handshake,
   PeerId,
   TransportHandlers,
-} from '../../src/transport/api/transport.js';
+} from '../../src/network/transport.js';
 import { serveBatches } from './batch-server.js';
 
 /** The clock of this process. */

@@ -6,7 +6,7 @@
 import type { Stream } from '@libp2p/interface';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { holdWindowUpdates } from '../../src/transport/patches/window-updates.js';
+import { holdWindowUpdates } from '../../src/p2p/patches/window-updates.js';
 
 function streamWith(state: number, left: number): { stream: Stream; granted: () => number } {
   let count = 0;

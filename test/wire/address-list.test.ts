@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { addressesMax } from '../../src/encoding/address-list.js';
 import type { MemberRecord } from '../../src/membership/gossip/table.js';
-import { addressesMax } from '../../src/wire/bytes/address-list.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
 import { decodeHandshake, encodeHandshake } from '../../src/wire/peer/handshake-codec.js';

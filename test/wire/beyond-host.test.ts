@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import {
   addressesBeyondHost,
   controlBeyondHost,
   errorBeyondHost,
   statusBeyondHost,
-} from '../../src/wire/bytes/beyond-host.js';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+} from '../../src/wire/client/remote-view.js';
 
 const addresses = ['10.0.0.1:5', '127.0.0.1:5', '127.0.1.1:5', '[::1]:5', 'localhost:5', 'db1:5'];
 const reported = ['10.0.0.1:5', 'db1:5'];

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ByteReader } from '../../src/wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../src/wire/bytes/byte-writer.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
+import { ByteReader } from '../../src/encoding/byte-reader.js';
+import { ByteWriter } from '../../src/encoding/byte-writer.js';
+import { WireError } from '../../src/encoding/wire-error.js';
 
 function isWireError(error: unknown): boolean {
   return error instanceof WireError && !error.message.includes('\n');

@@ -5,7 +5,7 @@
 import * as fc from 'fast-check';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
+import { WireError } from '../../src/encoding/wire-error.js';
 import { type FuzzTarget, fuzz } from './fuzz.js';
 
 /** What to test, and how values are compared. */

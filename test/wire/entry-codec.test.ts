@@ -6,8 +6,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { commandBytesMax } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
+import { WireError } from '../../src/encoding/wire-error.js';
 import type { Configuration, Entry, EntryKind } from '../../src/raft/types.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import {
   configurationFromJson,
   configurationToJson,

@@ -7,7 +7,7 @@
 import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
+import { WireError } from '../../src/encoding/wire-error.js';
 import { sample } from '../soak.js';
 
 /** How many inputs each fuzzer tries. */

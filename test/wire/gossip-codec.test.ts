@@ -6,6 +6,7 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { WireError } from '../../src/encoding/wire-error.js';
 import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../src/grpc/protobuf.js';
 import {
@@ -14,7 +15,6 @@ import {
   type SignedRecord,
   standbysMax,
 } from '../../src/membership/gossip/table.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import {
   decodeGossip,
   digestRowsMax,

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { addressesMax } from '../../src/encoding/address-list.js';
 import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../src/grpc/protobuf.js';
-import { addressesMax } from '../../src/wire/bytes/address-list.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 import {
   decodeHandshake,

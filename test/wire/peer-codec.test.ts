@@ -5,9 +5,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { commandBytesMax } from '../../src/base/limits.js';
+import { addressesMax } from '../../src/encoding/address-list.js';
 import { Control } from '../../src/generated/quorate/peer/v1/peer.js';
 import { encode, type Writable } from '../../src/grpc/protobuf.js';
-import { addressesMax } from '../../src/wire/bytes/address-list.js';
 import {
   controlBytesMax,
   decodeControl,

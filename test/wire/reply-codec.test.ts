@@ -5,13 +5,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type ErrorCode, errorTable } from '../../src/base/errors.js';
+import { ByteReader } from '../../src/encoding/byte-reader.js';
+import { ByteWriter } from '../../src/encoding/byte-writer.js';
+import type { Format } from '../../src/encoding/format.js';
+import { error as errorFormat } from '../../src/encoding/refusal-format.js';
 import type { StreamState } from '../../src/machine/commands/commands.js';
 import type { KeyResult } from '../../src/machine/commands/key-commands.js';
 import { reply as replyFormat } from '../../src/machine/formats.js';
-import { ByteReader } from '../../src/wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../src/wire/bytes/byte-writer.js';
-import type { Format } from '../../src/wire/bytes/format.js';
-import { error as errorFormat } from '../../src/wire/bytes/refusal-format.js';
 import { error, reply } from './arbitraries.js';
 import { codecSuite, hex, isWireError } from './codec-suite.js';
 

@@ -6,8 +6,8 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { WireError } from '../../src/encoding/wire-error.js';
 import type { StateRow } from '../../src/machine/snapshot/state-rows.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { decodeSnapshotHeader, encodeSnapshotHeader } from '../../src/wire/log/snapshot-codec.js';
 import { decodeRows, StateChunks } from '../../src/wire/log/state-codec.js';
 import { logBase, reply } from './arbitraries.js';

@@ -6,8 +6,8 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { WireError } from '../../src/encoding/wire-error.js';
 import type { Entry } from '../../src/raft/types.js';
-import { WireError } from '../../src/wire/bytes/wire-error.js';
 import { decodeEntries, encodeEntry } from '../../src/wire/log/entry-codec.js';
 import { decodeTransfer, encodeTransfer } from '../../src/wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../src/wire/peer/transfer-messages.js';

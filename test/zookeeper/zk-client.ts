@@ -4,7 +4,7 @@
  */
 
 import { createConnection } from 'node:net';
-import { hostOf, portOf } from '../../src/wire/bytes/addresses.js';
+import { hostOf, portOf } from '../../src/encoding/addresses.js';
 import {
   encodeRequest,
   FrameReader,

@@ -9,7 +9,7 @@ import { parseDuration, parseSize } from '../../base/units.js';
 import { splitTargets } from '../../client/default-targets.js';
 import type { Fence } from '../../client/types/calls.js';
 import type { GetOptions } from '../../client/types/key-shapes.js';
-import { UsageError } from './faults.js';
+import { UsageError } from './error-text.js';
 
 /** -t may be given several times, each with several targets. */
 export function readTargets(text: string, before: readonly string[] | undefined): string[] {

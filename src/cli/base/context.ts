@@ -5,7 +5,7 @@
 
 import type { Client } from '../../client/client.js';
 import { defaultTargets } from '../../client/default-targets.js';
-import { UsageError } from './faults.js';
+import { UsageError } from './error-text.js';
 import { interruptible } from './interruptible.js';
 import type { LoginFlags } from './login.js';
 

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { ConnectOptions } from '../../client/options.js';
 import { defined } from './arguments.js';
-import { UsageError } from './faults.js';
+import { UsageError } from './error-text.js';
 
 /** The options for a login, as the parser gives them. */
 export interface LoginFlags {

@@ -6,7 +6,7 @@
 
 import { printable } from '../text/printable.js';
 import type { CommandContext } from './context.js';
-import { describeFault } from './faults.js';
+import { describeFault } from './error-text.js';
 
 /** Interval of the checks, milliseconds. */
 const askMillis = 3000;

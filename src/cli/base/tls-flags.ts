@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { readableMessage } from '../../base/tls-errors.js';
 import { defined } from './arguments.js';
-import { UsageError } from './faults.js';
+import { UsageError } from './error-text.js';
 
 /** The names of the files. */
 export interface TlsFlags {

@@ -4,7 +4,7 @@
  */
 
 import { type Argument, type Command, CommanderError, type Option } from 'commander';
-import { UsageError } from './faults.js';
+import { UsageError } from './error-text.js';
 
 /**
  * Runs the command that the words name.

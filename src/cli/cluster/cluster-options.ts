@@ -13,8 +13,8 @@ import {
   withOnlooker,
   withPatientClient,
 } from '../base/context.js';
-import { UsageError } from '../base/faults.js';
-import { addRescue } from './rescue.js';
+import { UsageError } from '../base/error-text.js';
+import { addRescue } from './force-new-cluster.js';
 
 type ClusterCommands = typeof import('./cluster-commands.js');
 type OperatorCommands = typeof import('./operator-commands.js');

@@ -7,7 +7,7 @@
 import { memberReference } from '../../base/member-reference.js';
 import type { Client } from '../../client/client.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 import { failures } from './cluster-commands.js';

@@ -9,7 +9,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
-import { describeFault } from '../base/faults.js';
+import { describeFault } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 import { diskTrouble, failures, membersText, statusText } from './cluster-commands.js';
 

@@ -1,14 +1,14 @@
 /**
  * Options of the commands for files: `inspect` and `verify` read the data folder of a stopped
  * server; `snapshot` saves, verifies and restores backups. What they do is in
- * server/offline/inspect.ts, verify.ts and snapshot.ts.
+ * admin/inspect.ts, verify.ts and snapshot.ts.
  */
 
 import { type Command, Option } from 'commander';
-import type { RestoreWords } from '../../server/offline/restore-backup.js';
+import type { RestoreWords } from '../../admin/restore-backup.js';
 import { defined, examples, readList, readName, readWhole } from '../base/arguments.js';
 import { type GlobalOptions, printJson, withClient } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 
 const stoppedFolder = 'data folder of a stopped server';
 const orInput = '; "-" is standard input';
@@ -21,7 +21,7 @@ export function addFolders(program: Command): void {
     .description("print a stopped server's log as JSON lines")
     .addHelpText('after', examples('inspect data/server1', 'inspect data/server1 | tail -n 3'))
     .action(async (dataDir: string) => {
-      const { inspectFolder } = await import('../../server/offline/inspect.js');
+      const { inspectFolder } = await import('../../admin/inspect.js');
       const isSound = await inspectFolder(dataDir, printJson);
       if (!isSound)
         throw new CommandError(`the log in ${dataDir} is damaged: see the objects of type damage`);

@@ -4,11 +4,11 @@
  */
 
 import { existsSync, statSync } from 'node:fs';
-import type { EtcdSummary } from '../../server/migration/etcd-file.js';
-import type { BackupSummary, Reported } from '../../server/offline/backup.js';
-import type { RestoredCluster, RestoreWords } from '../../server/offline/restore-backup.js';
+import type { BackupSummary, Reported } from '../../admin/backup.js';
+import type { RestoredCluster, RestoreWords } from '../../admin/restore-backup.js';
+import type { EtcdSummary } from '../../server/etcd-files/etcd-file.js';
 import { type CommandContext, type GlobalOptions, print, printJson } from '../base/context.js';
-import { CommandError, UsageError } from '../base/faults.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 import { Progress, sizeText } from '../base/progress.js';
 import { printable } from '../text/printable.js';
 import { toStandardOutput, withInputFile } from './standard-streams.js';
@@ -41,7 +41,7 @@ export async function saverOf(
   { client, timeoutMillis, timeoutMillisEach }: CommandContext,
   isStale: boolean,
 ): Promise<Saver> {
-  const { saveBackup } = await import('../../server/offline/backup.js');
+  const { saveBackup } = await import('../../admin/backup.js');
   const consistency = isStale ? 'stale' : 'linearizable';
   const sent = await client.backup({ timeoutMillis: timeoutMillisEach, consistency });
   // Must be second: the server that answers now also makes the backup.
@@ -52,7 +52,7 @@ export async function saverOf(
 
 /** Takes the backup from a stopped server's data folder. */
 export async function saverOfStopped(data: string): Promise<Saver> {
-  const { saveStopped } = await import('../../server/offline/stopped-backup.js');
+  const { saveStopped } = await import('../../admin/stopped-backup.js');
   return (file, reported) => saveStopped(file, data, reported);
 }
 
@@ -65,7 +65,7 @@ export async function saveSnapshot(
   const write = (path: string) =>
     withProgress('saved', async (reported) => {
       if (format === 'quorate') return save(path, reported);
-      const { exportEtcd } = await import('../../server/migration/etcd-export.js');
+      const { exportEtcd } = await import('../../admin/etcd/etcd-export.js');
       return exportEtcd(path, (backup) => save(backup, reported), reported);
     });
   const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
@@ -81,8 +81,8 @@ export async function saveSnapshot(
 
 /** Verifies a whole backup file. */
 export async function verifySnapshot(file: string, options: GlobalOptions): Promise<void> {
-  const { verifyBackup } = await import('../../server/offline/backup.js');
-  const { isEtcdSnapshot, verifyEtcd } = await import('../../server/migration/etcd-import.js');
+  const { verifyBackup } = await import('../../admin/backup.js');
+  const { isEtcdSnapshot, verifyEtcd } = await import('../../admin/etcd/etcd-import.js');
   const summary = await withInputFile(file, options, (path) =>
     withProgress('verified', async (reported) =>
       isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
@@ -99,7 +99,7 @@ export async function restoreSnapshot(
   words: RestoreWords,
   options: GlobalOptions,
 ): Promise<void> {
-  const { restoreBackup } = await import('../../server/offline/restore-backup.js');
+  const { restoreBackup } = await import('../../admin/restore-backup.js');
   const restored = await withInputFile(file, options, (path) =>
     withProgress('restored', (reported) => restoreBackup(path, words, reported)),
   );

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { type GlobalOptions, taken } from '../base/context.js';
-import { CommandError, exitCodes, UsageError } from '../base/faults.js';
+import { CommandError, exitCodes, UsageError } from '../base/error-text.js';
 import { standardInput } from '../text/input.js';
 
 /** Lets `write` create a file, and copies that to standard output. */

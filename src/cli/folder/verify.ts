@@ -3,9 +3,9 @@
  * each fault, with advice. Exit code 0 means that everything reads back as it was written.
  */
 
-import { type Finding, verifyFolder } from '../../server/offline/verify.js';
+import { type Finding, verifyFolder } from '../../admin/verify.js';
 import { print, printJson } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 import { Progress, sizeText } from '../base/progress.js';
 import { printable } from '../text/printable.js';
 

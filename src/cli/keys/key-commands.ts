@@ -28,7 +28,7 @@ import {
   printJson,
   taken,
 } from '../base/context.js';
-import { CommandError, UsageError } from '../base/faults.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { fileBytes } from '../text/input.js';
 import { shownData, shownKey } from '../text/notation.js';

@@ -18,7 +18,7 @@ import {
   readWhole,
 } from '../base/arguments.js';
 import { type GlobalOptions, withClient } from '../base/context.js';
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 import { argumentAt } from '../base/usage.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { addDataOptions, type DataFlags, givenData } from '../text/input.js';

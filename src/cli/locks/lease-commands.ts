@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import type { Consistency } from '../base/arguments.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 import { shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
 

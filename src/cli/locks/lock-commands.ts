@@ -9,7 +9,7 @@ import type { Leader, LockOptions } from '../../client/types/calls.js';
 import { fenceEnvironment } from '../base/arguments.js';
 import { ChildCommand, endSignals, graceShare } from '../base/child-command.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
-import { CommandError, exitCodes } from '../base/faults.js';
+import { CommandError, exitCodes } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { shownData } from '../text/notation.js';
 import { jsonBytes, printable } from '../text/printable.js';

@@ -18,7 +18,7 @@ import {
   readName,
 } from '../base/arguments.js';
 import { type CommandContext, type GlobalOptions, withClient } from '../base/context.js';
-import { type Ending, UsageError } from '../base/faults.js';
+import { type Ending, UsageError } from '../base/error-text.js';
 import { countBehindDashes } from '../base/usage.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import type { HoldFlags } from './lock-commands.js';

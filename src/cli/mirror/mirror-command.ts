@@ -3,10 +3,10 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { SourceAddress } from '../../server/migration/etcd-source.js';
+import type { SourceAddress } from '../../admin/etcd/etcd-source.js';
 import { examples, readDuration, readName } from '../base/arguments.js';
 import { type CommandContext, print, printJson, withClient } from '../base/context.js';
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
 import { printable } from '../text/printable.js';

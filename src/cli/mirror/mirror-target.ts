@@ -7,13 +7,13 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import type { SourceKey } from '../../admin/etcd/etcd-source.js';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../base/limits.js';
 import type { Client } from '../../client/client.js';
 import type { KeyAction } from '../../client/types/key-shapes.js';
-import type { SourceKey } from '../../server/migration/etcd-source.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 import { shownKey } from '../text/notation.js';
 
 /** Most operations that are sent together. */

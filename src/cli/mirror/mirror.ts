@@ -8,15 +8,15 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Client } from '../../client/client.js';
 import {
   EtcdSource,
   firstKey,
   type SourceAddress,
   SourceError,
   type SourceKey,
-} from '../../server/migration/etcd-source.js';
-import { CommandError } from '../base/faults.js';
+} from '../../admin/etcd/etcd-source.js';
+import type { Client } from '../../client/client.js';
+import { CommandError } from '../base/error-text.js';
 import { MirrorTarget } from './mirror-target.js';
 
 /** Time between two rounds, or two attempts to connect. */

@@ -10,7 +10,7 @@ import { fstatSync } from 'node:fs';
 import type { Client } from '../../client/client.js';
 import type { AppendOptions, AppendResult } from '../../client/types/calls.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 import { type Input, lines } from '../text/input.js';
 
 /** Limits for requests in progress: enough records to fill every batch, and a number of bytes. */

@@ -10,7 +10,7 @@ import type { ConsumeOptions, Job } from '../../client/types/group-shapes.js';
 import type { Consistency } from '../base/arguments.js';
 import { ChildCommand, endSignals, graceShare } from '../base/child-command.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
-import { exitCodes } from '../base/faults.js';
+import { exitCodes } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';

@@ -14,7 +14,7 @@ import {
   readName,
 } from '../base/arguments.js';
 import { withClient } from '../base/context.js';
-import type { Ending } from '../base/faults.js';
+import type { Ending } from '../base/error-text.js';
 import type { WorkFlags } from './group-commands.js';
 
 const workHelp = `

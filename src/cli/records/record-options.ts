@@ -23,7 +23,7 @@ import {
   readWhole,
 } from '../base/arguments.js';
 import { type CommandContext, type GlobalOptions, withClient } from '../base/context.js';
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 import { argumentAt, type PlacedArgument } from '../base/usage.js';
 import { textOfBytes } from '../text/argument-bytes.js';
 import { addDataOptions, type DataFlags, givenData, standardInput } from '../text/input.js';

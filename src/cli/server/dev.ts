@@ -5,7 +5,7 @@
 import type { Command } from 'commander';
 import { examples, readCount, readName } from '../base/arguments.js';
 import type { GlobalOptions } from '../base/context.js';
-import type { Ending } from '../base/faults.js';
+import type { Ending } from '../base/error-text.js';
 import type { LocalClusterOptions } from './local-cluster.js';
 
 /** Adds the commands. */

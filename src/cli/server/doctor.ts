@@ -8,7 +8,7 @@ import { splitTargets } from '../../client/default-targets.js';
 import { settings } from '../../server/settings.js';
 import { examples, readName } from '../base/arguments.js';
 import { checkedTargets, type GlobalOptions, print, printJson } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 import { folded } from '../text/folded.js';
 import { printable } from '../text/printable.js';
 import { givenFlags, optionOf } from './start.js';
@@ -37,7 +37,7 @@ export function addDoctor(program: Command): void {
     .action(async (_options: unknown, command: Command) => {
       const { json, targets } = command.optsWithGlobals<GlobalOptions>();
       const named = targets ?? splitTargets(process.env['QUORATE_TARGETS'] ?? '');
-      const { examine } = await import('../../server/doctor/doctor.js');
+      const { examine } = await import('../../admin/doctor/doctor.js');
       let problems = 0;
       const addresses = named.length === 0 ? [] : await checkedTargets(named);
       for await (const found of examine(givenFlags(command), addresses)) {

@@ -8,7 +8,7 @@ import { etcdVersion } from '../../base/etcd-version.js';
 import { programVersion } from '../../server/program-version.js';
 import { readName } from '../base/arguments.js';
 import type { GlobalOptions } from '../base/context.js';
-import { type Ending, UsageError } from '../base/faults.js';
+import { type Ending, UsageError } from '../base/error-text.js';
 
 /** Adds the command. */
 export function addEtcd(program: Command, ending: Ending): void {

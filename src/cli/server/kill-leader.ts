@@ -9,7 +9,7 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { type GlobalOptions, print, withClient } from '../base/context.js';
-import { CommandError } from '../base/faults.js';
+import { CommandError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 
 /** What each process has open, by its id: paths, and TCP connections as `HOST:PORT->HOST:PORT`. */

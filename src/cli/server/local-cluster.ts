@@ -14,7 +14,7 @@ import { defaultTargets, localTargets } from '../../client/default-targets.js';
 import { ownProgram } from '../../server/own-program.js';
 import { checkPort } from '../../server/process/port-check.js';
 import { print, secretOf } from '../base/context.js';
-import { CommandError, UsageError } from '../base/faults.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 
 const host = '127.0.0.1';
 const portDefault = 5555;

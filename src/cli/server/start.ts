@@ -6,7 +6,7 @@
 import { type Command, Option } from 'commander';
 import { type Setting, settingGroups, settingName, withoutLinks } from '../../server/settings.js';
 import type { GlobalOptions } from '../base/context.js';
-import { type Ending, UsageError } from '../base/faults.js';
+import { type Ending, UsageError } from '../base/error-text.js';
 
 /** Adds the command. */
 export function addStart(program: Command, ending: Ending): void {

@@ -11,7 +11,13 @@ import type { Lock } from '../../client/calls/lock-calls.js';
 import type { Client } from '../../client/client.js';
 import { heldFence, readName, readTargets } from '../base/arguments.js';
 import { type GlobalOptions, print, type ShellSide, taken } from '../base/context.js';
-import { CommandError, describeFault, type Ending, exitCodes, UsageError } from '../base/faults.js';
+import {
+  CommandError,
+  describeFault,
+  type Ending,
+  exitCodes,
+  UsageError,
+} from '../base/error-text.js';
 import { interruptible, unlessAborted } from '../base/interruptible.js';
 import { runCommandLine, suggest } from '../base/usage.js';
 import { argumentBytes } from '../text/argument-bytes.js';

@@ -3,7 +3,7 @@
  * patterns or pipes.
  */
 
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 
 /** The contents of '…', of "…", an escaped character, plain text, spaces, an unclosed quote. */
 const parts = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)|(\s+)|(.)/gs;

@@ -9,7 +9,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
 import { credentialsOf, type GlobalOptions, openClient, print } from '../base/context.js';
-import { exitCodes } from '../base/faults.js';
+import { exitCodes } from '../base/error-text.js';
 import { textOfBytes } from '../text/argument-bytes.js';
 import { lines } from '../text/input.js';
 import { ShellCommands, type ShellDeps } from './shell-commands.js';

@@ -8,7 +8,7 @@
 
 import { readFileSync } from 'node:fs';
 import { decodeUtf8 } from '../../base/utf8.js';
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 
 const surrogateBase = 0xdc00;
 

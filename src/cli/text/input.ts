@@ -9,7 +9,7 @@ import type { Command } from 'commander';
 import { commandBytesMax } from '../../base/limits.js';
 import { readName } from '../base/arguments.js';
 import type { GlobalOptions } from '../base/context.js';
-import { CommandError, UsageError } from '../base/faults.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 import type { PlacedArgument } from '../base/usage.js';
 import { argumentBytes, textOfBytes } from './argument-bytes.js';
 import { dataOf } from './notation.js';

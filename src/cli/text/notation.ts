@@ -9,7 +9,7 @@
  */
 
 import { decodeUtf8 } from '../../base/utf8.js';
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 import { argumentBytes } from './argument-bytes.js';
 import { printable } from './printable.js';
 

@@ -6,7 +6,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { examples, readCount, readName } from '../base/arguments.js';
 import { type GlobalOptions, print, printJson, secretOf } from '../base/context.js';
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 
 const daysMax = 36_500;

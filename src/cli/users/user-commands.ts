@@ -22,7 +22,7 @@ import {
   print,
   printJson,
 } from '../base/context.js';
-import { CommandError, UsageError } from '../base/faults.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 import { fileBytes } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
 import { printable } from '../text/printable.js';

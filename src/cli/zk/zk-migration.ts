@@ -3,11 +3,11 @@
  */
 
 import { tmpdir } from 'node:os';
+import type { RestoreWords } from '../../admin/restore-backup.js';
+import type { ZooKeeperSummary } from '../../admin/zookeeper/zookeeper-files.js';
+import type { ZooKeeperFolders } from '../../admin/zookeeper/zookeeper-import.js';
 import { formatZooKeeperId } from '../../base/lease-id.js';
 import type { Store } from '../../base/store.js';
-import type { ZooKeeperSummary } from '../../server/migration/zookeeper-files.js';
-import type { ZooKeeperFolders } from '../../server/migration/zookeeper-import.js';
-import type { RestoreWords } from '../../server/offline/restore-backup.js';
 import { print, printJson } from '../base/context.js';
 import { counted, type Saver, startLines, warnOfClock, withProgress } from '../folder/snapshot.js';
 import { printable } from '../text/printable.js';
@@ -21,10 +21,10 @@ export async function importZnodes(
   flags: ImportFlags,
   isJson: boolean,
 ): Promise<void> {
-  const { importZooKeeper } = await import('../../server/migration/zookeeper-import.js');
-  const { restoreFrom } = await import('../../server/offline/restore-backup.js');
-  const { ImportRows } = await import('../../server/migration/import-rows.js');
-  const { withStoreIn } = await import('../../server/offline/temporary-store.js');
+  const { importZooKeeper } = await import('../../admin/zookeeper/zookeeper-import.js');
+  const { restoreFrom } = await import('../../admin/restore-backup.js');
+  const { ImportRows } = await import('../../admin/import-rows.js');
+  const { withStoreIn } = await import('../../admin/temporary-store.js');
   const read = async (store: Store) => {
     const rows = new ImportRows(store);
     const { summary: from, machine } = await importZooKeeper({ ...flags, folder }, rows);
@@ -44,7 +44,7 @@ export async function importZnodes(
 
 /** Writes a data folder for ZooKeeper. */
 export async function exportZnodes(folder: string, save: Saver, isJson: boolean): Promise<void> {
-  const { exportZooKeeper } = await import('../../server/migration/zookeeper-export.js');
+  const { exportZooKeeper } = await import('../../admin/zookeeper/zookeeper-export.js');
   const summary = await withProgress('exported', (reported) =>
     exportZooKeeper(folder, (backup) => save(backup, reported), reported),
   );

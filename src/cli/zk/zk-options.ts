@@ -6,7 +6,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { examples, readName, readWhole } from '../base/arguments.js';
 import { type GlobalOptions, withClient } from '../base/context.js';
-import { UsageError } from '../base/faults.js';
+import { UsageError } from '../base/error-text.js';
 import { argumentAt } from '../base/usage.js';
 import { addDataOptions, type DataFlags, givenData } from '../text/input.js';
 import type { ImportFlags } from './zk-migration.js';

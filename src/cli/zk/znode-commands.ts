@@ -12,7 +12,7 @@ import {
   targetsOf,
   timeLimitOf,
 } from '../base/context.js';
-import { CommandError, UsageError } from '../base/faults.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 import { unlessAborted } from '../base/interruptible.js';
 import { loginOf } from '../base/login.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';

@@ -8,13 +8,13 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { readableMessage } from '../../base/tls-errors.js';
-import { JuteReader, JuteWriter } from '../../front/zookeeper/jute.js';
-import { opCode } from '../../front/zookeeper/requests.js';
+import { JuteReader, JuteWriter } from '../../compat/zookeeper/jute.js';
+import { opCode } from '../../compat/zookeeper/requests.js';
+import { hostOf, portOf } from '../../encoding/addresses.js';
 import { zkError } from '../../machine/commands/znode-commands.js';
 import { permission } from '../../machine/znodes/acl.js';
 import { eventType } from '../../machine/znodes/znode-ops.js';
 import { passwordBytes } from '../../machine/znodes/znodes.js';
-import { hostOf, portOf } from '../../wire/bytes/addresses.js';
 
 const sessionMillis = 10_000;
 const [eventXid, pingXid, authXid] = [-1, -2, -4];

@@ -1,6 +1,6 @@
 /**
  * Waits for a lock or a leadership, under a lease of its own. The servers keep the queue
- * (front/quorate/lock-methods.ts). If the place in it is lost, the client takes a new one.
+ * (api/quorate/lock-methods.ts). If the place in it is lost, the client takes a new one.
  *
  * Invariant: a place is only reported as the holder while its lease is certainly valid.
  * Source: docs/adr/0032-locks.md.

@@ -3,7 +3,7 @@
  * repeated without harm, so each is repeated until it is answered.
  */
 
-import { WireError } from '../../wire/bytes/wire-error.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { methods, statusOf } from '../../wire/client/api.js';
 import type {
   ClusterStatus,

@@ -7,7 +7,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
-import type { ClientDialer } from '../../transport/api/transport.js';
+import type { ClientDialer } from '../../network/transport.js';
 import { methods, responseOf, statusOf } from '../../wire/client/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ClientSettings } from '../options.js';

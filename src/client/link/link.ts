@@ -12,7 +12,7 @@ import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import * as v1 from '../../generated/quorate/v1/quorate.js';
 import { copyOf, type Decoded, encode, ProtobufError, type Writable } from '../../grpc/protobuf.js';
-import type { ClientDialer, ClientStream } from '../../transport/api/transport.js';
+import type { ClientDialer, ClientStream } from '../../network/transport.js';
 import { batchResponseOf, errorOf } from '../../wire/client/api.js';
 import type { Login, Welcome } from '../../wire/client/client-messages.js';
 import type { ClientSettings } from '../options.js';

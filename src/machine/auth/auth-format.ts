@@ -14,7 +14,7 @@ import {
   union,
   type Variants,
   word,
-} from '../../wire/bytes/format.js';
+} from '../../encoding/format.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import {
   type AuthChange,

@@ -10,7 +10,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { record, text, u32 } from '../../wire/bytes/format.js';
+import { record, text, u32 } from '../../encoding/format.js';
 import { type AuthState, authNameBytesMax } from '../commands/auth-commands.js';
 import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';

@@ -8,7 +8,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { record, u64 } from '../../wire/bytes/format.js';
+import { record, u64 } from '../../encoding/format.js';
 import type { AuthState } from '../commands/auth-commands.js';
 import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';

@@ -15,7 +15,7 @@ import {
   u32,
   u64,
   type Variants,
-} from '../../wire/bytes/format.js';
+} from '../../encoding/format.js';
 import { caller } from '../auth/auth-format.js';
 import { type CommandFormats, place, type RowFormats } from '../command-format.js';
 import type {

@@ -12,7 +12,7 @@ import {
   u16,
   u64,
   word,
-} from '../../wire/bytes/format.js';
+} from '../../encoding/format.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import {
   type Alarm,

@@ -7,7 +7,7 @@
  */
 
 import { streamNameBytesMax } from '../../base/limits.js';
-import { record, text, u64 } from '../../wire/bytes/format.js';
+import { record, text, u64 } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { GroupName } from '../commands/group-commands.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';

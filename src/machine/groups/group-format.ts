@@ -16,7 +16,7 @@ import {
   u64,
   u64OrNull,
   type Variants,
-} from '../../wire/bytes/format.js';
+} from '../../encoding/format.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type { GroupCommand, GroupReply, RecordRetry } from '../commands/group-commands.js';
 import type { GroupRow, LostGroupRow, OpenSetState } from '../snapshot/state-rows.js';

@@ -7,7 +7,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { u64 } from '../../wire/bytes/format.js';
+import { u64 } from '../../encoding/format.js';
 import type { GroupName, GroupState } from '../commands/group-commands.js';
 import type { GroupHeadRow, GroupRow, HeldRecord, OpenSetState } from '../snapshot/state-rows.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';

@@ -3,7 +3,7 @@
  */
 
 import { commandBytesMax } from '../../base/limits.js';
-import { bytes, record, u64 } from '../../wire/bytes/format.js';
+import { bytes, record, u64 } from '../../encoding/format.js';
 import { type CommandFormats, sessionTag } from '../command-format.js';
 import type { WriteOnce } from '../commands/commands.js';
 import { writeOp } from '../keys/key-format.js';

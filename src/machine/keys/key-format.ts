@@ -5,7 +5,7 @@
  */
 
 import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
-import type { ByteReader } from '../../wire/bytes/byte-reader.js';
+import type { ByteReader } from '../../encoding/byte-reader.js';
 import {
   bytes,
   type Fields,
@@ -24,9 +24,9 @@ import {
   union,
   type Variants,
   word,
-} from '../../wire/bytes/format.js';
-import { error } from '../../wire/bytes/refusal-format.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
+} from '../../encoding/format.js';
+import { error } from '../../encoding/refusal-format.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type { KeyReply, PutReply } from '../commands/commands.js';
 import type {

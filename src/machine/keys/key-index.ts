@@ -12,7 +12,7 @@
 
 import type { RowSpan } from '../../base/store.js';
 import { StoreDamageError } from '../../base/store.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import type { ByteText } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
 import { contains, overlap, shortestAbove } from '../store/sections.js';

@@ -6,7 +6,7 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
-import type { Format } from '../../wire/bytes/format.js';
+import type { Format } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
 import { type SectionOf, Sections } from '../store/sections.js';

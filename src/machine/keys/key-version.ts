@@ -7,8 +7,8 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import type { ByteWriter } from '../../encoding/byte-writer.js';
 import type { ByteText } from '../commands/byte-text.js';
 
 /** Longer values have a row of their own, bytes. So they are written once, and a scan of keys or a

@@ -7,8 +7,8 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import type { ByteText } from '../commands/byte-text.js';
 import { type Rows, rowsIn } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';

@@ -13,7 +13,7 @@ import {
   u64,
   u64OrNull,
   type Variants,
-} from '../../wire/bytes/format.js';
+} from '../../encoding/format.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type { LeaseCommand, LeaseReply } from '../commands/lease-commands.js';
 import type { LeaseRow } from '../snapshot/state-rows.js';

@@ -3,7 +3,7 @@
  */
 
 import type { RowReader } from '../../base/store.js';
-import { u64 } from '../../wire/bytes/format.js';
+import { u64 } from '../../encoding/format.js';
 import { decodeRow, encodeRow } from './row-values.js';
 import type { Rows } from './rows.js';
 

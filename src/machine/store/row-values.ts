@@ -2,9 +2,9 @@
  * Converts values to the bytes of rows, and back.
  */
 
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
-import type { Format } from '../../wire/bytes/format.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import type { Format } from '../../encoding/format.js';
 
 /** The value of a row whose key says everything. */
 export const noValue = new Uint8Array(0);

@@ -8,7 +8,7 @@
 
 import sortedBTree from 'sorted-btree';
 import type { RowSpan } from '../../base/store.js';
-import type { Format } from '../../wire/bytes/format.js';
+import type { Format } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
 import { decodeRow, encodeRow } from './row-values.js';
 import { type Rows, rowsIn } from './rows.js';

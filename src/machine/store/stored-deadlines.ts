@@ -10,7 +10,7 @@
  */
 
 import type { RowSpan } from '../../base/store.js';
-import { u64 } from '../../wire/bytes/format.js';
+import { u64 } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
 import { decodeRow, encodeRow } from './row-values.js';
 import { type Rows, rowsIn } from './rows.js';

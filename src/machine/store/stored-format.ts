@@ -3,7 +3,7 @@
  */
 
 import { frameBytesMax } from '../../base/limits.js';
-import { bytes, record } from '../../wire/bytes/format.js';
+import { bytes, record } from '../../encoding/format.js';
 import type { RowFormats } from '../command-format.js';
 import type { StoredRow } from '../snapshot/state-rows.js';
 

@@ -8,7 +8,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { RowReader } from '../../base/store.js';
-import { numbers } from '../../wire/bytes/format.js';
+import { numbers } from '../../encoding/format.js';
 import { type ListState, StateRowError } from '../snapshot/state-rows.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';
 import { keyOf, type Section, type StreamTable, spanOf } from './stream-table.js';

@@ -6,8 +6,8 @@
  */
 
 import { streamNameBytesMax } from '../../base/limits.js';
+import { record, text, u64 } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
-import { record, text, u64 } from '../../wire/bytes/format.js';
 import type { DeletionsRow } from '../snapshot/state-rows.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';

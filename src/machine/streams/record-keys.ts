@@ -7,7 +7,7 @@
  */
 
 import { utf8Bytes } from '../../base/utf8.js';
-import { record, u16, u64 } from '../../wire/bytes/format.js';
+import { record, u16, u64 } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { RecordPlace } from '../commands/commands.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';

@@ -14,8 +14,8 @@
 
 import { batchRecordsMax, commandBytesMax, streamViewsReported } from '../../base/limits.js';
 import { decodeUtf8, utf8Length } from '../../base/utf8.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import type { ByteWriter } from '../../encoding/byte-writer.js';
 import {
   flag,
   list,
@@ -30,8 +30,8 @@ import {
   u64OrNull,
   union,
   type Variants,
-} from '../../wire/bytes/format.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
+} from '../../encoding/format.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type {
   Append,

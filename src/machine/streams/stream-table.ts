@@ -9,7 +9,7 @@
  */
 
 import type { RowReader, RowSpan } from '../../base/store.js';
-import { bytes, record } from '../../wire/bytes/format.js';
+import { bytes, record } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import { StateRowError, type StreamTableRow } from '../snapshot/state-rows.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';

@@ -18,8 +18,8 @@ import {
   u64,
   union,
   type Variants,
-} from '../../wire/bytes/format.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
+} from '../../encoding/format.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { caller as callerFormat } from '../auth/auth-format.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import {

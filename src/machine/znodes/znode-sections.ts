@@ -7,7 +7,7 @@
  */
 
 import type { RowSpan } from '../../base/store.js';
-import { record, u64 } from '../../wire/bytes/format.js';
+import { record, u64 } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
 import { overlap, type SectionOf, Sections, shortestAbove } from '../store/sections.js';

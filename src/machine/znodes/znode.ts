@@ -7,8 +7,8 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import type { RowSpan } from '../../base/store.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import type { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import type { ByteWriter } from '../../encoding/byte-writer.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import type { AclEntry } from '../commands/znode-commands.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';

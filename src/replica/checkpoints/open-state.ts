@@ -9,11 +9,11 @@
  */
 
 import { type Store, StoreDamageError } from '../../base/store.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { Machine, MachineParts } from '../../machine/machine.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import { Rows } from '../../machine/store/rows.js';
 import type { DiskError, Done } from '../../storage/disk/disk.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import {
   misfit,
   type RestoreOrder,

@@ -14,10 +14,10 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import type { Usage } from '../../base/usage.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { commandFormats } from '../../machine/formats.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
 import type { AppliedEntry, CommandOutcome } from '../api.js';
@@ -39,7 +39,7 @@ const forwardMillisMax = 5000;
 
 /** How long a reply of the leader waits until this server has applied the entry too, milliseconds.
  * Usually it already has. A server that loses its connections at this moment must not hold the
- * reply back: later reads of this client wait instead (front/native). */
+ * reply back: later reads of this client wait instead (api/quorate/batch.ts). */
 const applyingMillisMax = 1000;
 
 /** When a client may retry after OVERLOADED, milliseconds. */

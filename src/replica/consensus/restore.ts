@@ -9,6 +9,7 @@
 
 import type { Log } from '../../base/log.js';
 import type { Store } from '../../base/store.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Machine } from '../../machine/machine.js';
 import { MachineRestoring } from '../../machine/restoring.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
@@ -17,7 +18,6 @@ import type { ConfigurationAt, Index, Term } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { RecoveredLog } from '../../storage/log/log-store.js';
 import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
 

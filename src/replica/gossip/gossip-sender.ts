@@ -14,7 +14,7 @@ import type { LocalHealth } from '../../membership/gossip/local-health.js';
 import { hashOf } from '../../membership/gossip/probe-topology.js';
 import type { MembershipUpdate, RecordTable, SignedRecord } from '../../membership/gossip/table.js';
 import { timesMaxFor, UpdateQueue } from '../../membership/gossip/update-queue.js';
-import type { PeerId, Transport } from '../../transport/api/transport.js';
+import type { PeerId, Transport } from '../../network/transport.js';
 import { digestRowsMax, encodeGossip, recordsMax } from '../../wire/peer/gossip-codec.js';
 import type { DigestRow, GossipBody } from '../../wire/peer/gossip-messages.js';
 import { shuffled } from './prober.js';

@@ -11,6 +11,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { Liveness, type LivenessState } from '../../membership/gossip/liveness.js';
 import { LocalHealth } from '../../membership/gossip/local-health.js';
 import { probeTopology } from '../../membership/gossip/probe-topology.js';
@@ -23,10 +24,9 @@ import {
   type StateHash,
 } from '../../membership/gossip/table.js';
 import type { GossipStatus } from '../../membership/planner/plan.js';
+import type { PeerId, Transport } from '../../network/transport.js';
 import type { Configuration, MemberId } from '../../raft/types.js';
-import type { PeerId, Transport } from '../../transport/api/transport.js';
-import { addressesBeyondHost } from '../../wire/bytes/beyond-host.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
+import { addressesBeyondHost } from '../../wire/client/remote-view.js';
 import { decodeGossip } from '../../wire/peer/gossip-codec.js';
 import type { GossipBody } from '../../wire/peer/gossip-messages.js';
 import { decodeSignedRecord, encodeSignedRecord } from '../../wire/peer/record-codec.js';

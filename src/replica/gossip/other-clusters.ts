@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.js';
 import { secondClusterWarning } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
 import { TokenBucket } from '../../base/token-bucket.js';
-import type { PeerId } from '../../transport/api/transport.js';
+import type { PeerId } from '../../network/transport.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 
 /** The maximum number of other clusters, and of servers counted in each. */

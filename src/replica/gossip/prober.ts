@@ -11,7 +11,7 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import type { LocalHealth } from '../../membership/gossip/local-health.js';
-import type { PeerId } from '../../transport/api/transport.js';
+import type { PeerId } from '../../network/transport.js';
 import type { Ack, GossipBody } from '../../wire/peer/gossip-messages.js';
 
 /** How many others ping for this server. */

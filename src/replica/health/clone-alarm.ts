@@ -1,7 +1,7 @@
 /**
  * Ends this server when a copy of its data folder is in use by another process. Each of the two may
  * have voted or acknowledged entries without the other, so the one that the members refuse must
- * end. Only other servers see both processes and can report it (transport/peers/clone-detector.ts).
+ * end. Only other servers see both processes and can report it (p2p/peers/clone-detector.ts).
  *
  * Invariant: only reports from members of the configuration in this server's own log count. Any
  * other server could send false ones.
@@ -9,8 +9,8 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { CloneNotice, PeerId } from '../../network/transport.js';
 import type { MemberInfo } from '../../raft/types.js';
-import type { CloneNotice, PeerId } from '../../transport/api/transport.js';
 
 /** How often the same warning is logged at most, milliseconds. All members report a copy, and again
  * each time it starts. */

@@ -17,9 +17,9 @@ import type {
   Sighting,
 } from '../../membership/bootstrap/bootstrap-io.js';
 import type { Hash } from '../../membership/bootstrap/bootstrap-record.js';
+import type { Handshake, PeerId, Transport } from '../../network/transport.js';
 import type { LogBase } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
-import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
 import type { BootstrapMessage, ControlMessage } from '../../wire/peer/peer-messages.js';
 import type { DataFolder } from '../data-folder.js';
 import type { Peers } from '../peers.js';

@@ -10,6 +10,7 @@
 import type { Clock } from '../../base/clock.js';
 import { chooseCluster } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
+import { formatAddress, hostOf, portOf } from '../../encoding/addresses.js';
 import {
   decisiveAnswer,
   type FirstStep,
@@ -18,8 +19,7 @@ import {
   isStartupState,
   type Survey,
 } from '../../membership/bootstrap/first-start.js';
-import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
-import { formatAddress, hostOf, portOf } from '../../wire/bytes/addresses.js';
+import type { Handshake, PeerId, Transport } from '../../network/transport.js';
 import type { ControlMessage, DiscoveryReply } from '../../wire/peer/peer-messages.js';
 import type { Refs } from '../consensus/driver.js';
 import type { Peers } from '../peers.js';

@@ -20,8 +20,8 @@ import type { Clock } from '../../base/clock.js';
 import { describeCluster, joinOptions } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
 import type { FoundCluster, StartupState } from '../../membership/bootstrap/first-start.js';
+import type { Handshake, PeerId, Transport } from '../../network/transport.js';
 import type { LogBase, Membership } from '../../raft/types.js';
-import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
 import type {
   BootstrapMessage,
   ControlMessage,

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../base/clock.js';
 import { type ClusterContact, chooseCluster } from '../../base/cluster-advice.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
+import type { Handshake, PeerId, Transport } from '../../network/transport.js';
 import type { ControlMessage } from '../../wire/peer/peer-messages.js';
 import type { Refs } from '../consensus/driver.js';
 import type { Peers } from '../peers.js';

@@ -11,10 +11,10 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../encoding/addresses.js';
 import type { Tombstone } from '../../machine/snapshot/state-rows.js';
 import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
-import type { PeerId, Transport } from '../../transport/api/transport.js';
-import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../wire/bytes/addresses.js';
+import type { PeerId, Transport } from '../../network/transport.js';
 import type { Member } from '../member.js';
 import type { HealthSource } from '../membership/membership-runner.js';
 import type { Peers } from '../peers.js';

@@ -10,7 +10,7 @@
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import type { Transport } from '../../transport/api/transport.js';
+import type { Transport } from '../../network/transport.js';
 import type { Peers } from '../peers.js';
 
 /** How long the leader must be unknown before the search begins, milliseconds. An election alone is

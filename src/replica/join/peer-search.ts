@@ -7,7 +7,7 @@
 
 import type { Log } from '../../base/log.js';
 import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
-import type { Handshake, PeerId } from '../../transport/api/transport.js';
+import type { Handshake, PeerId } from '../../network/transport.js';
 import type { OtherClusters } from '../gossip/other-clusters.js';
 import type { Member } from '../member.js';
 import { LostMembers, type LostMembersDeps } from './lost-members.js';

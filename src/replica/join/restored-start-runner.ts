@@ -14,8 +14,8 @@ import {
   type ReachedServer,
   restoredStep,
 } from '../../membership/bootstrap/restored-start.js';
+import type { Handshake, PeerId, Transport } from '../../network/transport.js';
 import type { DiskError } from '../../storage/disk/disk.js';
-import type { Handshake, PeerId, Transport } from '../../transport/api/transport.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { ControlMessage, DiscoveryReply } from '../../wire/peer/peer-messages.js';
 import type { Peers } from '../peers.js';

@@ -10,6 +10,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import type { MachineVersions } from '../../machine/versions.js';
@@ -19,7 +20,6 @@ import {
   whyNotNewer,
 } from '../../membership/planner/versions.js';
 import type { RaftCore } from '../../raft/core.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeCommand, encodeCommand } from '../../wire/log/command-codec.js';
 import type { Outcome } from '../api.js';
 import type { RecordSource } from '../gossip/gossip-options.js';

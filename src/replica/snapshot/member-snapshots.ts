@@ -6,12 +6,12 @@
  */
 
 import type { Machine } from '../../machine/machine.js';
+import type { PeerId } from '../../network/transport.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import type { PeerId } from '../../transport/api/transport.js';
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
 import {
   Checkpointer,

@@ -10,6 +10,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/usage.js';
+import type { PeerId } from '../../network/transport.js';
 import type { Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type {
@@ -17,7 +18,6 @@ import type {
   SnapshotOffer,
   SnapshotStore,
 } from '../../storage/snapshots/snapshot-store.js';
-import type { PeerId } from '../../transport/api/transport.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';

@@ -9,9 +9,9 @@
  */
 
 import { type Rate, TokenBucket } from '../../base/token-bucket.js';
+import type { PeerId, Transport } from '../../network/transport.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Index, MemberId } from '../../raft/types.js';
-import type { PeerId, Transport } from '../../transport/api/transport.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { Driver } from '../consensus/driver.js';

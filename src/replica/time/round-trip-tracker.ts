@@ -3,8 +3,8 @@
  * most distant voter that has a link to this server (raft/timeouts.ts).
  */
 
+import type { PeerId, Transport } from '../../network/transport.js';
 import type { Configuration } from '../../raft/types.js';
-import type { PeerId, Transport } from '../../transport/api/transport.js';
 import type { Driver } from '../consensus/driver.js';
 
 export interface RoundTripTrackerDeps {

@@ -11,7 +11,7 @@ import { createSecureContext } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { readableMessage } from '../../base/tls-errors.js';
-import type { Certificates } from '../../transport/clients/http-access.js';
+import type { Certificates } from '../../listener/connections/http-access.js';
 import type { ServerConfig } from '../config.js';
 
 /** Reads the certificates; null: there are none. @throws QuorateError if they cannot be used */

@@ -5,7 +5,7 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { Claims, LoginOptions } from '../../front/base/logins.js';
+import type { Claims, LoginOptions } from '../../api/base/logins.js';
 import type { ServerConfig } from '../config.js';
 import { BcryptThread } from './bcrypt-thread.js';
 import { Passwords, type PasswordsDeps } from './passwords.js';

@@ -8,12 +8,8 @@ import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
-import type { Certificates } from '../../transport/clients/http-access.js';
-import {
-  type NetworkSecret,
-  newSecretText,
-  parseSecret,
-} from '../../transport/gate/network-secret.js';
+import type { Certificates } from '../../listener/connections/http-access.js';
+import { type NetworkSecret, newSecretText, parseSecret } from '../../network/network-secret.js';
 import { Authority } from './authority.js';
 
 const dayMillis = 86_400_000;

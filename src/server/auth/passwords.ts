@@ -9,13 +9,13 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { Attempt } from '../../api/base/logins.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Rate } from '../../base/token-bucket.js';
-import type { Attempt } from '../../front/base/logins.js';
+import { FairQueue } from '../../listener/connections/fair-queue.js';
 import type { Outcome } from '../../replica/api.js';
-import { FairQueue } from '../../transport/clients/fair-queue.js';
 import type { BcryptThread } from './bcrypt-thread.js';
 
 /** Most passwords that wait. */

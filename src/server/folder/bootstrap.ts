@@ -17,7 +17,7 @@ import {
 import type { LogBase } from '../../raft/types.js';
 import type { CheckedFolder } from '../../storage/disk/checked-file.js';
 import { type Identity, loadBootstrap } from '../../storage/folder/folder-files.js';
-import { promised } from './disk-faults.js';
+import { promised } from './disk-errors.js';
 
 /** A new cluster. */
 export interface Bootstrap {

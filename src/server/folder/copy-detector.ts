@@ -1,7 +1,7 @@
 /**
  * Detects processes that run on copies of this server's data folder, where no other member can: in
  * a cluster of one, and before a server is in a cluster. (Members detect copies of each other:
- * transport/peers/clone-detector.ts.) Machines created from one image have such copies.
+ * p2p/peers/clone-detector.ts.) Machines created from one image have such copies.
  *
  * A server that answers with this server's own key may be this server itself, under another name or
  * behind a port mapping. So the detector requests its status, as a client, and compares run ids.

@@ -15,10 +15,10 @@
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
+import { createClientDialer } from '../../client/link/client-dialer.js';
+import { nodeClock } from '../../network/node-clock.js';
+import { generatePeerKey } from '../../p2p/peer-key.js';
 import type { Membership } from '../../raft/types.js';
-import { nodeClock } from '../../transport/api/node-clock.js';
-import { generatePeerKey } from '../../transport/api/peer-key.js';
-import { createClientDialer } from '../../transport/clients/client-dialer.js';
 import { callOf, methods } from '../../wire/client/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ServerConfig } from '../config.js';

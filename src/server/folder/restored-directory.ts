@@ -13,7 +13,7 @@ import type { ReplicaOptions } from '../../replica/replica.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { ServerConfig } from '../config.js';
 import type { OpenFolder } from './data-folder.js';
-import { finished } from './disk-faults.js';
+import { finished } from './disk-errors.js';
 
 export interface RestoredDirectoryDeps {
   readonly folder: OpenFolder;

@@ -8,6 +8,7 @@ import * as fs from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { Log } from '../../base/log.js';
 import { machineVersions } from '../../machine/versions.js';
+import { nodeClock } from '../../network/node-clock.js';
 import {
   type OpenedState,
   openState,
@@ -22,8 +23,7 @@ import { SnapshotFiles, snapshotsFolder } from '../../storage/snapshots/snapshot
 import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
-import { nodeClock } from '../../transport/api/node-clock.js';
-import { promised } from './disk-faults.js';
+import { promised } from './disk-errors.js';
 import { syncFolder } from './log-aside.js';
 
 /** Name of the store's directory within the data directory. */

@@ -4,9 +4,9 @@
  */
 
 import type { Log } from '../../base/log.js';
+import { hostOf, isLoopbackHost } from '../../encoding/addresses.js';
+import type { NetworkSecret } from '../../network/network-secret.js';
 import type { ReplicaApi } from '../../replica/api.js';
-import type { NetworkSecret } from '../../transport/gate/network-secret.js';
-import { hostOf, isLoopbackHost } from '../../wire/bytes/addresses.js';
 
 interface Exposed {
   readonly host: string;

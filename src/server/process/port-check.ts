@@ -6,7 +6,7 @@
  */
 
 import * as net from 'node:net';
-import { listenFault } from '../../transport/api/listen-fault.js';
+import { listenFault } from '../../network/listen-error.js';
 
 /**
  * Listens for a moment.

@@ -5,7 +5,7 @@
  */
 
 import type { Log } from '../../base/log.js';
-import { NetworkSecret } from '../../transport/gate/network-secret.js';
+import { NetworkSecret } from '../../network/network-secret.js';
 import type { ConfigResult, ServerConfig } from '../config.js';
 import { settingName } from '../settings.js';
 

@@ -20,7 +20,7 @@ import {
 } from '@opentelemetry/sdk-trace-base';
 import type { Log } from '../../base/log.js';
 import type { Tracer } from '../../base/tracer.js';
-import { nodeClock } from '../../transport/api/node-clock.js';
+import { nodeClock } from '../../network/node-clock.js';
 import type { ServerConfig } from '../config.js';
 import { programVersion } from '../program-version.js';
 import { SpanTracer } from './span-tracer.js';

@@ -5,8 +5,8 @@
  */
 
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
-import { type Schema, validated } from '../../wire/bytes/schemas.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
+import { type Schema, validated } from '../../encoding/schemas.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { readWhole, writeWhole } from '../segments/segment-files.js';
 import type { Checksum, Disk, DiskError, Done } from './disk.js';
 

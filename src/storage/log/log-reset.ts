@@ -9,8 +9,8 @@
  * this. Nothing is appended before `begins` is cleared.
  */
 
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import type { HardState, LogBase } from '../../raft/types.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
 import { logBaseToJson } from '../../wire/log/configuration-codec.js';
 import { type Checksum, type Done, inSequence, type Step, stepsOf } from '../disk/disk.js';
 import {

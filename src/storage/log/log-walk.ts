@@ -5,8 +5,8 @@
  * docs/storage.md.
  */
 
+import { WireError } from '../../encoding/wire-error.js';
 import type { ConfigurationAt, HardState, LogBase, TermRun } from '../../raft/types.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeEntries, EntryCursor } from '../../wire/log/entry-codec.js';
 import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
 import { batchHeaderBytes, decodeSections, readBatchHeader } from '../segments/batch.js';

@@ -14,11 +14,11 @@
 import * as v from 'valibot';
 import { frameBytesMax } from '../../base/limits.js';
 import { utf8Bytes } from '../../base/utf8.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { counter, label, parseJson, withinSize } from '../../encoding/schemas.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Entry, Index } from '../../raft/types.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
-import { counter, label, parseJson, withinSize } from '../../wire/bytes/schemas.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
 import { type FramedFile, frameHeadBytes, frameTailBytes } from '../snapshots/snapshot-format.js';
 

@@ -5,8 +5,8 @@
  */
 
 import { toHex } from '../../base/hex.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Entry } from '../../raft/types.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { type DiskError, type DiskFile, type Done, openToRead } from '../disk/disk.js';
 import {

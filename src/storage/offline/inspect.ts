@@ -4,6 +4,7 @@
  * because the user wants to see what is left.
  */
 
+import { WireError } from '../../encoding/wire-error.js';
 import type {
   Configuration,
   EntryKind,
@@ -12,7 +13,6 @@ import type {
   LogBase,
   Term,
 } from '../../raft/types.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import { decodeEntries } from '../../wire/log/entry-codec.js';
 import type { Checksum, Disk, DiskError } from '../disk/disk.js';
 import { LogWalk } from '../log/log-walk.js';

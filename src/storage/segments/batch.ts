@@ -12,9 +12,9 @@
  */
 
 import { frameBytesMax } from '../../base/limits.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
 import { logBaseFromJson } from '../../wire/log/configuration-codec.js';
 import type { Checksum } from '../disk/disk.js';
 import { sectorBytes } from './segment-header.js';

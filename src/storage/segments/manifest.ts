@@ -10,8 +10,8 @@
  */
 
 import * as v from 'valibot';
+import { counter, list, positive, type Schema } from '../../encoding/schemas.js';
 import type { HardState, LogBase } from '../../raft/types.js';
-import { counter, list, positive, type Schema } from '../../wire/bytes/schemas.js';
 import { logBase } from '../../wire/log/configuration-codec.js';
 import {
   type CheckedDone,

@@ -8,9 +8,9 @@
  * last 4.
  */
 
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Checksum } from '../disk/disk.js';
 
 /**

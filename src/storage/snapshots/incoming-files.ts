@@ -9,8 +9,8 @@
 
 import * as v from 'valibot';
 import { frameBytesMax } from '../../base/limits.js';
+import { counter, label, type Schema } from '../../encoding/schemas.js';
 import type { Entry, Index } from '../../raft/types.js';
-import { counter, label, type Schema } from '../../wire/bytes/schemas.js';
 import { logBase } from '../../wire/log/configuration-codec.js';
 import {
   type CheckedDone,

@@ -10,8 +10,8 @@
  *     end       payload: chunks u64 · bytes of their payloads u64 · rows u64 · SHA-256
  */
 
-import { ByteReader } from '../../wire/bytes/byte-reader.js';
-import { ByteWriter } from '../../wire/bytes/byte-writer.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import { snapshotHeaderBytesMax } from '../../wire/log/snapshot-codec.js';
 import { chunkBytesMax } from '../../wire/log/state-codec.js';
 import type { Checksum } from '../disk/disk.js';

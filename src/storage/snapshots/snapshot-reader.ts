@@ -5,7 +5,7 @@
  */
 
 import { toHex } from '../../base/hex.js';
-import { WireError } from '../../wire/bytes/wire-error.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { decodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
 import {

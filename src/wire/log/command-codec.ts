@@ -6,6 +6,10 @@
 
 import { assert } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { bodyReader } from '../../encoding/format.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { AuthChange } from '../../machine/commands/auth-commands.js';
 import type { Command } from '../../machine/commands/commands.js';
 import { type KeyOp, leavesOf, type TxnOp } from '../../machine/commands/key-commands.js';
@@ -18,10 +22,6 @@ import {
   peekKey,
   peekRecord,
 } from '../../machine/streams/stream-format.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
-import { bodyReader } from '../bytes/format.js';
-import { WireError } from '../bytes/wire-error.js';
 
 /** op, version, and the flag of the tag. */
 const headBytes = 3;

@@ -5,8 +5,8 @@
  */
 
 import * as v from 'valibot';
+import { counter, list, parseJson, type Schema } from '../../encoding/schemas.js';
 import type { Configuration, LogBase, MemberId } from '../../raft/types.js';
-import { counter, list, parseJson, type Schema } from '../bytes/schemas.js';
 
 /** The maximum length of every list in a configuration. */
 const membersMax = 1024;

@@ -8,8 +8,8 @@
 
 import { commandBytesMax } from '../../base/limits.js';
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Entry, EntryKind } from '../../raft/types.js';
-import { WireError } from '../bytes/wire-error.js';
 import { configurationFromJson, configurationToJson } from './configuration-codec.js';
 
 /** Bytes before an entry's payload. */

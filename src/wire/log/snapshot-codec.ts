@@ -4,9 +4,9 @@
  * · base as JSON (u32 length; wire/log/configuration-codec).
  */
 
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import type { LogBase } from '../../raft/types.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
 import { logBaseFromJson, logBaseToJson } from './configuration-codec.js';
 
 /** Longest cluster id, bytes. */

@@ -6,11 +6,11 @@
  */
 
 import { frameBytesMax } from '../../base/limits.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { type Format, union, type Variants } from '../../encoding/format.js';
 import { rowFormats } from '../../machine/formats.js';
 import type { StateRow } from '../../machine/snapshot/state-rows.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
-import { type Format, union, type Variants } from '../bytes/format.js';
 
 /** A chunk ends when it has this many bytes; its last row may exceed them. */
 const chunkBytes = 64 * 1024;

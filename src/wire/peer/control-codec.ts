@@ -6,12 +6,12 @@
 import * as v from 'valibot';
 import { type ErrorCode, errorTable } from '../../base/errors.js';
 import { oneLine } from '../../base/one-line.js';
+import { addressBytesMax, addressesMax } from '../../encoding/address-list.js';
+import { messageBytesMax } from '../../encoding/refusal-format.js';
+import { counter, line, list, positive, type Schema, validated } from '../../encoding/schemas.js';
+import { nameBytesMax } from '../../encoding/text-limits.js';
 import { Control } from '../../generated/quorate/peer/v1/peer.js';
 import { clusterRelations, startupStates } from '../../membership/bootstrap/first-start.js';
-import { addressBytesMax, addressesMax } from '../bytes/address-list.js';
-import { messageBytesMax } from '../bytes/refusal-format.js';
-import { counter, line, list, positive, type Schema, validated } from '../bytes/schemas.js';
-import { nameBytesMax } from '../bytes/text-limits.js';
 import { logBase, logBaseToJson } from '../log/configuration-codec.js';
 import type { ControlMessage } from './peer-messages.js';
 import * as field from './rare-messages.js';

@@ -5,11 +5,11 @@
 
 import { unreachable } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { error as anyError } from '../../encoding/refusal-format.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { reply } from '../../machine/formats.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
-import { error as anyError } from '../bytes/refusal-format.js';
-import { WireError } from '../bytes/wire-error.js';
 import type { ForwardMessage } from './peer-messages.js';
 
 const forwardCode = { execute: 1, executed: 2, notExecuted: 3 } as const;

@@ -4,9 +4,8 @@
  */
 
 import { isOneLine } from '../../base/one-line.js';
-import type { MembershipUpdate } from '../../membership/gossip/table.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import {
   checked,
   type Format,
@@ -20,9 +19,10 @@ import {
   u64,
   union,
   word,
-} from '../bytes/format.js';
-import { peerIdBytesMax } from '../bytes/text-limits.js';
-import { WireError } from '../bytes/wire-error.js';
+} from '../../encoding/format.js';
+import { peerIdBytesMax } from '../../encoding/text-limits.js';
+import { WireError } from '../../encoding/wire-error.js';
+import type { MembershipUpdate } from '../../membership/gossip/table.js';
 import type { DigestRow, GossipBody, GossipFrame } from './gossip-messages.js';
 import { readSignedRecord, writeSignedRecord } from './record-codec.js';
 

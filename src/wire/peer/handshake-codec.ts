@@ -4,9 +4,9 @@
  */
 
 import * as v from 'valibot';
+import { addressBytesMax, withAddressList } from '../../encoding/address-list.js';
+import { counter, hex, line, positive, type Schema, validated } from '../../encoding/schemas.js';
 import * as proto from '../../generated/quorate/peer/v1/peer.js';
-import { addressBytesMax, withAddressList } from '../bytes/address-list.js';
-import { counter, hex, line, positive, type Schema, validated } from '../bytes/schemas.js';
 import type { Handshake } from './handshake.js';
 import { addresses, decodeRare, encodeRare, hexId, name, version } from './rare-messages.js';
 

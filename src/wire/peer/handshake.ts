@@ -1,6 +1,6 @@
 /**
  * What servers report about themselves first. The type is here and not with the transport, because
- * wire compiles without a network's types; transport/api/transport.ts exports it again.
+ * wire compiles without a network's types; network/transport.ts exports it again.
  */
 
 import type { RestoredReport } from '../../membership/bootstrap/restored-start.js';

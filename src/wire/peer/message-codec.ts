@@ -6,12 +6,12 @@
  */
 
 import { frameBytesMax } from '../../base/limits.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { flag, record, u64, union } from '../../encoding/format.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Append, Message } from '../../raft/messages.js';
 import type { Entry } from '../../raft/types.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
-import { flag, record, u64, union } from '../bytes/format.js';
-import { WireError } from '../bytes/wire-error.js';
 import { decodeEntries, encodeEntry, entryHeaderBytes } from '../log/entry-codec.js';
 
 /** Most entries in one append: what a leader may send and a follower will decode at once. */

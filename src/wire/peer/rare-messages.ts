@@ -3,11 +3,11 @@
  */
 
 import * as v from 'valibot';
+import { addressBytesMax, addressesMax } from '../../encoding/address-list.js';
+import { counter, hex, label, line, list, withinSize } from '../../encoding/schemas.js';
+import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../../encoding/text-limits.js';
+import { WireError } from '../../encoding/wire-error.js';
 import { decode, encode, type MessageType, type Writable } from '../../grpc/protobuf.js';
-import { addressBytesMax, addressesMax } from '../bytes/address-list.js';
-import { counter, hex, label, line, list, withinSize } from '../bytes/schemas.js';
-import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../bytes/text-limits.js';
-import { WireError } from '../bytes/wire-error.js';
 
 /** A message of peer.proto, with its name for errors. */
 export interface RareMessage<T> {

@@ -6,6 +6,19 @@
  */
 
 import * as v from 'valibot';
+import { withAddressList } from '../../encoding/address-list.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import {
+  counter,
+  hex,
+  line,
+  list,
+  positive,
+  type Schema,
+  validated,
+} from '../../encoding/schemas.js';
+import { zoneBytesMax } from '../../encoding/text-limits.js';
 import * as proto from '../../generated/quorate/peer/v1/peer.js';
 import {
   diskFitnesses,
@@ -14,11 +27,6 @@ import {
   type SignedRecord,
   standbysMax,
 } from '../../membership/gossip/table.js';
-import { withAddressList } from '../bytes/address-list.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
-import { counter, hex, line, list, positive, type Schema, validated } from '../bytes/schemas.js';
-import { zoneBytesMax } from '../bytes/text-limits.js';
 import {
   addresses,
   decodeRare,

@@ -6,11 +6,20 @@
 
 import { frameBytesMax } from '../../base/limits.js';
 import { isOneLine, oneLine } from '../../base/one-line.js';
+import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import {
+  checked,
+  type Format,
+  flag,
+  record,
+  rest,
+  text,
+  u64,
+  union,
+} from '../../encoding/format.js';
+import { WireError } from '../../encoding/wire-error.js';
 import type { Entry } from '../../raft/types.js';
-import { ByteReader } from '../bytes/byte-reader.js';
-import { ByteWriter } from '../bytes/byte-writer.js';
-import { checked, type Format, flag, record, rest, text, u64, union } from '../bytes/format.js';
-import { WireError } from '../bytes/wire-error.js';
 import { decodeEntries, encodeEntry } from '../log/entry-codec.js';
 import {
   decodeSnapshotHeader,

@@ -4,7 +4,7 @@
  * time.
  */
 
-import type { Channel } from '../../../src/transport/api/transport.js';
+import type { Channel } from '../../../src/network/transport.js';
 import type { Handshake } from '../../../src/wire/peer/handshake.js';
 import type { SimProcess } from './sim-process.js';
 

@@ -10,9 +10,9 @@ import type {
   LinkPath,
   PeerId,
   TransportHandlers,
-} from '../../../src/transport/api/transport.js';
-import { channels } from '../../../src/transport/api/transport-options.js';
-import type { Claimant, CloneDetector } from '../../../src/transport/peers/clone-detector.js';
+} from '../../../src/network/transport.js';
+import type { Claimant, CloneDetector } from '../../../src/p2p/peers/clone-detector.js';
+import { channels } from '../../../src/p2p/transport-options.js';
 import { Violation } from '../checkers/violation.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';

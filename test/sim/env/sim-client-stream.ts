@@ -1,11 +1,11 @@
 /**
  * One end of a client's stream in the simulated network: frames in order, a bounded queue, an end.
- * It follows the port (src/transport/api/transport.ts). The network transports the frames, and
+ * It follows the port (src/network/transport.ts). The network transports the frames, and
  * those in transit are lost when the connection breaks.
  */
 
 import type { ClientPath } from '../../../src/grpc/methods.js';
-import type { ClientStream } from '../../../src/transport/api/transport.js';
+import type { ClientStream } from '../../../src/network/transport.js';
 import { guest } from '../models/auth-model.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';

@@ -7,18 +7,18 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { Gate } from '../../../src/api/base/authorizer.js';
+import type { Front } from '../../../src/api/base/front.js';
 import { ClientMemory } from '../../../src/base/client-memory.js';
 import type { Log } from '../../../src/base/log.js';
 import { Meters } from '../../../src/base/meters.js';
 import { Rng } from '../../../src/base/rng.js';
-import type { Front } from '../../../src/front/base/front.js';
-import type { Gate } from '../../../src/front/base/gate.js';
-import { etcdApi } from '../../../src/front/etcd/etcd-api.js';
-import { GrpcFront } from '../../../src/front/grpc/grpc-front.js';
-import { ZooKeeperFront } from '../../../src/front/zookeeper/zookeeper-front.js';
+import { etcdApi } from '../../../src/compat/etcd/etcd-api.js';
+import { ZooKeeperFront } from '../../../src/compat/zookeeper/zookeeper-front.js';
+import { GrpcFront } from '../../../src/listener/http/grpc-front.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
 import { nodeLogins } from '../../../src/server/auth/node-logins.js';
-import { etcdStorage } from '../../../src/server/migration/etcd-storage.js';
+import { etcdStorage } from '../../../src/server/etcd-files/etcd-storage.js';
 import { testGate } from '../../front/test-gate.js';
 import { guest } from '../models/auth-model.js';
 import { type FaultClass, usersClass } from '../swarm.js';

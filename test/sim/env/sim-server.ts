@@ -6,11 +6,12 @@
  */
 
 import { crc32 } from 'node:zlib';
+import type { Front } from '../../../src/api/base/front.js';
 import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import type { Log } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
-import type { Front } from '../../../src/front/base/front.js';
 import type { MachineVersions } from '../../../src/machine/versions.js';
+import type { Channel } from '../../../src/network/transport.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { DataFolder, OpenedLog } from '../../../src/replica/data-folder.js';
 import type { BootstrapPlan, BootstrapStore } from '../../../src/replica/join/bootstrap-runner.js';
@@ -30,7 +31,6 @@ import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/ope
 import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
-import type { Channel } from '../../../src/transport/api/transport.js';
 import { decodeControl } from '../../../src/wire/peer/control-codec.js';
 import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
 import { ApiFront } from '../../front/api-front.js';

@@ -6,7 +6,7 @@
 
 import { suite } from 'uvu';
 import { Rng } from '../../../src/base/rng.js';
-import type { Transport } from '../../../src/transport/api/transport.js';
+import type { Transport } from '../../../src/network/transport.js';
 import type { ContractWorld } from '../../transport/contract-world.js';
 import { transportContract } from '../../transport/transport-contract.js';
 import { Trace } from '../trace.js';

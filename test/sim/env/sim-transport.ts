@@ -1,6 +1,6 @@
 /**
  * The `Transport` of one process over the simulated network: handshakes, links of one or several
- * connections, dialling with back-off, bounded queues. It guarantees only what src/transport does:
+ * connections, dialling with back-off, bounded queues. It guarantees only what src/p2p does:
  * frames are lost when a connection breaks, and two connections of a pair can overlap.
  */
 
@@ -14,9 +14,9 @@ import type {
   PeerId,
   Transport,
   TransportHandlers,
-} from '../../../src/transport/api/transport.js';
-import { GossipCount } from '../../../src/transport/discovery/gossip-count.js';
-import { CloneDetector } from '../../../src/transport/peers/clone-detector.js';
+} from '../../../src/network/transport.js';
+import { GossipCount } from '../../../src/p2p/discovery/gossip-count.js';
+import { CloneDetector } from '../../../src/p2p/peers/clone-detector.js';
 import type { ConnectionEnd, Party } from './connection.js';
 import type { Announcer, Listener, Network, Protocol, Purpose } from './network.js';
 import { PeerEnd, type PeerEndOwner } from './peer-end.js';
@@ -27,7 +27,7 @@ const redialMillisMin = 100;
 const redialMillisMax = 5000;
 const retireMillis = 2000;
 
-/** Times of the mDNS queries after the start, milliseconds (src/transport/discovery/mdns.ts). */
+/** Times of the mDNS queries after the start, milliseconds (src/p2p/discovery/mdns.ts). */
 const mdnsMillis: readonly number[] = [0, 250, 500, 750, 1000, 3000];
 const mdnsIntervalMillis = 10_000;
 

@@ -1,6 +1,6 @@
 /**
  * Translates operations of the model to requests of etcd, and etcd's responses back. It is the
- * inverse of src/front/etcd/key-requests.ts, and shares no code with it.
+ * inverse of src/compat/etcd/key-requests.ts, and shares no code with it.
  */
 
 import { leaseIdOf64 } from '../../../src/base/lease-id.js';

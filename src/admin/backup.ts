@@ -1,0 +1,215 @@
+/**
+ * Writes backup files from what a server sends, and verifies them. storage/ defines the format of
+ * the file, machine/ the meaning of the state in it.
+ *
+ * Invariant: a file gets its final name only after it was read to the end, is undamaged, and
+ * contains every record that its state refers to.
+ */
+
+import { rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import * as path from 'node:path';
+import { crc32 } from 'node:zlib';
+import { pipe } from 'it-pipe';
+import { QuorateError } from '../base/errors.js';
+import type { Store } from '../base/store.js';
+import type { Machine } from '../machine/machine.js';
+import { machineVersions } from '../machine/versions.js';
+import type { Entry, Index } from '../raft/types.js';
+import { machineSink } from '../replica/consensus/restore.js';
+import { finished, promised } from '../server/folder/disk-errors.js';
+import { newHash } from '../server/folder/snapshots.js';
+import type { Done } from '../storage/disk/disk.js';
+import { NodeDisk } from '../storage/disk/node-disk.js';
+import type { BackupAbout } from '../storage/offline/backup-format.js';
+import { type ReadBackup, readBackup } from '../storage/offline/backup-reader.js';
+import { type BackupWriter, beginBackup } from '../storage/offline/backup-writer.js';
+import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
+import type { SnapshotHeader } from '../wire/log/snapshot-codec.js';
+import type { TransferMessage } from '../wire/peer/transfer-messages.js';
+import type { TransferPart } from '../wire/peer/transfer-position.js';
+import { withTemporaryStore } from './temporary-store.js';
+
+const readDeps = { disk: new NodeDisk(), checksum: crc32, newHash };
+
+/** Advice for files that cannot be written. */
+const makeSpace = 'free some space, or choose another disk; the file was removed';
+const allowWrites = 'allow this user to write there, or choose another folder';
+const advice = {
+  ENOSPC: makeSpace,
+  EDQUOT: makeSpace,
+  ENOENT: 'create the folder first, or choose another one',
+  EACCES: allowWrites,
+  EROFS: allowWrites,
+};
+
+/** Receives the progress, bytes; a total of 0 is unknown. */
+export type Reported = (bytes: number, total: number) => void;
+
+/** A backup as a server sends it. */
+export interface SentBackup {
+  readonly offer: Extract<TransferMessage, { type: 'offer' }>;
+  readonly parts: AsyncIterable<TransferPart>;
+}
+
+/** The contents of a backup file. */
+export interface BackupSummary extends BackupAbout {
+  readonly file: string;
+  readonly bytes: number;
+  readonly sha256: string;
+  /** Log entries that are included for their records. */
+  readonly entries: number;
+  /** Revision of the key-value store. */
+  readonly revision: number;
+  readonly keys: number;
+  readonly streams: number;
+  readonly leases: number;
+}
+
+/**
+ * Writes a backup file. It is read back before it gets its name and replaces an existing file.
+ * @throws QuorateError when the disk fails or records are missing; errors of `sent.parts`.
+ */
+export async function saveBackup(
+  file: string,
+  from: Pick<BackupAbout, 'cluster' | 'server' | 'version'>,
+  sent: SentBackup,
+  reported: Reported,
+): Promise<BackupSummary> {
+  const { clusterId, base } = sent.offer.header;
+  const { index, term } = base;
+  const about = { ...from, clusterId, index, term, time: new Date().toISOString() };
+  const whole = path.resolve(file);
+  const plan = { ...readDeps, directory: path.dirname(whole), name: path.basename(whole) };
+  const writer = await promised<BackupWriter>((done) => beginBackup(plan, about, done), advice);
+  // Ctrl-C ends the process at once and would leave an incomplete file.
+  const interrupted = (): void => rmSync(writer.path, { force: true });
+  process.once('exit', interrupted);
+  try {
+    await pipe(sent.parts, (parts) => writeParts(writer, parts, reported));
+    const summary = await verifyBackup(writer.path, () => {}, plan.directory);
+    await wait((done) => writer.settle(done));
+    return { ...summary, file };
+  } catch (error) {
+    await new Promise<void>((done) => writer.abandon(done));
+    throw error;
+  } finally {
+    process.off('exit', interrupted);
+  }
+}
+
+/** Reads a backup file to its end. @param parent the directory for a temporary store
+ * @throws QuorateError when it is damaged or incomplete. */
+export function verifyBackup(
+  file: string,
+  reported: Reported,
+  parent = tmpdir(),
+): Promise<BackupSummary> {
+  return withTemporaryStore(file, parent, async (store) => {
+    const { backup, machine } = await readWhole(file, reported, store);
+    return summaryOf(file, backup, machine);
+  });
+}
+
+async function writeParts(
+  writer: BackupWriter,
+  parts: SentBackup['parts'],
+  reported: Reported,
+): Promise<void> {
+  for await (const part of parts) {
+    if (part.type === 'entries') await wait((done) => writer.addEntries(part, done));
+    else await wait((done) => writer.addState(part.bytes, done));
+    // The total size is not known beforehand.
+    reported(writer.bytes, 0);
+  }
+  await wait((done) => writer.finish(done));
+}
+
+/** Reads a backup with its state, and checks that no record is missing.
+ * @param store an empty one, for the rows of the machine. @default they stay in memory
+ * @throws QuorateError when it is damaged or incomplete. */
+export async function readWhole(
+  file: string,
+  progress: Reported,
+  store?: Store,
+): Promise<{ readonly backup: ReadBackup; readonly machine: Machine }> {
+  if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
+    const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
+    throw new QuorateError('BAD_REQUEST', `${file} is a folder: ${todo}`);
+  }
+  const there: Runs = { firsts: [], lasts: [] };
+  let machine: Machine | null = null;
+  const sink = {
+    entries: (entries: readonly Entry[], done: Done): void => {
+      for (const { index } of entries) addToRuns(there, index);
+      done(null);
+    },
+    state: (header: SnapshotHeader): SnapshotSink | string => {
+      const { newest } = machineVersions;
+      if (header.version > newest) {
+        return `it needs state machine version ${header.version}, this program has ${newest}`;
+      }
+      const keep = (restored: Machine): void => {
+        machine = restored;
+      };
+      return machineSink(header, keep, store);
+    },
+    progress,
+  };
+  const backup = await promised<ReadBackup>((done) => readBackup(file, readDeps, sink, done), {
+    DAMAGED: 'take another backup, or use another copy of this one',
+    NEWER_FORMAT: 'use the newer version',
+    NOT_ADMITTED: 'use the newer version',
+  });
+  const state = machine as Machine | null;
+  if (state === null) throw new QuorateError('DAMAGED', `${file}: a backup without a state`);
+  const missing = firstMissing(state, there);
+  if (missing !== null) {
+    const message =
+      `${file}: records are missing, first in entry ${missing}: the server ` +
+      'that it was taken from cannot read them; take the backup from another one (-t)';
+    throw new QuorateError('DAMAGED', message);
+  }
+  return { backup, machine: state };
+}
+
+/** Runs of consecutive entries, ascending. Plain numbers, because there may be millions. */
+interface Runs {
+  readonly firsts: Index[];
+  readonly lasts: Index[];
+}
+
+function addToRuns({ firsts, lasts }: Runs, index: Index): void {
+  if (lasts.at(-1) === index - 1) lasts.pop();
+  else firsts.push(index);
+  lasts.push(index);
+}
+
+/** The first missing entry with records that are still kept; null: none is missing. */
+function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
+  let at = 0;
+  const retained = machine.retainedRecords();
+  try {
+    for (const entry of retained.entries({ first: 1, last: machine.appliedIndex })) {
+      if (entry === null) continue;
+      while (at < lasts.length && (lasts[at] as Index) < entry.index) at++;
+      if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
+    }
+    return null;
+  } finally {
+    retained.release();
+  }
+}
+
+/** Summarizes a backup that was read. */
+export function summaryOf(file: string, backup: ReadBackup, machine: Machine): BackupSummary {
+  const { about, entries, fileBytes: bytes, sha256 } = backup;
+  const { revision, leases } = machine;
+  const counts = { keys: machine.keyCount, streams: machine.streamCount, leases: leases.size };
+  return { ...about, file, bytes, sha256, entries, revision, ...counts };
+}
+
+/** Runs a step of the disk as a promise, with advice for errors. */
+export function wait(work: (done: Done) => void): Promise<null> {
+  return finished(work, advice);
+}

@@ -1,0 +1,82 @@
+/**
+ * Checks of the cluster for `quorate doctor`: whether all servers answer, belong to one cluster,
+ * run the same version and are healthy.
+ */
+
+import { secondClusterWarning } from '../../base/cluster-advice.js';
+import { programVersion } from '../../server/program-version.js';
+import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import { type Finding, finding } from './finding.js';
+
+/** Larger clock differences are problems, milliseconds. The servers also warn about them. */
+const clockOffsetMillisMax = 1000;
+
+/** The answer from one address. */
+export interface Answer {
+  readonly address: string;
+  /** Null: no answer, for this reason. */
+  readonly status: ClusterStatus | null;
+  readonly reason: string;
+}
+
+/** Evaluates the answers from all addresses. */
+export function checkCluster(answers: readonly Answer[]): readonly Finding[] {
+  const statuses = answers.flatMap(({ status }) => (status === null ? [] : [status]));
+  // Before the first start, no server can answer.
+  const silence = statuses.length === 0 ? 'warning' : 'problem';
+  const findings = answers.map((answer) => checkAnswer(answer, silence));
+  const [first] = statuses;
+  if (first === undefined) return findings;
+  const clusters = new Set(statuses.flatMap(({ clusterId }) => clusterId ?? []));
+  if (clusters.size > 1) {
+    const ids = [...clusters].map((id) => id.slice(0, 12)).join(' and ');
+    const message =
+      `these servers are in different clusters (${ids}), which never merge: stop the servers of ` +
+      'the wrong one, move their data folders away, and start them with --peers';
+    findings.push(finding('cluster', 'problem', message));
+  }
+  for (const other of first.otherClusters) {
+    findings.push(finding('cluster', 'warning', secondClusterWarning(other)));
+  }
+  findings.push(checkHealth(first), checkVersionsOf(first), ...checkClocks(first));
+  return findings;
+}
+
+function checkAnswer({ address, status, reason }: Answer, silence: 'warning' | 'problem'): Finding {
+  if (status !== null) return finding('server', 'ok', `${status.self.name} answers at ${address}`);
+  const message =
+    `no server answers at ${address} (${reason}): start it, or check the address and ` +
+    'firewalls';
+  return finding('server', silence, message);
+}
+
+function checkHealth({ leader, members, self, faultTolerance }: ClusterStatus): Finding {
+  if (leader === null) {
+    const message = `it accepts no writes: ${self.name} waits for ${self.waitingFor ?? 'a leader'}`;
+    return finding('cluster', 'problem', message);
+  }
+  const silent = members.filter(({ health }) => health !== 'alive').map(({ name }) => name);
+  const tolerates = `${leader.name} leads, failures that it tolerates now: ${faultTolerance}`;
+  if (self.alarm !== null) return finding('cluster', 'problem', `${self.name}: ${self.alarm}`);
+  if (silent.length === 0) return finding('cluster', 'ok', tolerates);
+  const message = `${tolerates}. Start ${silent.join(', ')}, or see quorate members why NAME`;
+  return finding('cluster', 'warning', message);
+}
+
+function checkVersionsOf({ members }: ClusterStatus): Finding {
+  const versions = new Set([programVersion(), ...members.flatMap(({ version }) => version ?? [])]);
+  if (versions.size === 1) return finding('versions', 'ok', 'all servers run this version');
+  const message =
+    `this machine and the servers have different versions (${[...versions].join(', ')}): ` +
+    'upgrade the older ones, one server at a time';
+  return finding('versions', 'warning', message);
+}
+
+function checkClocks({ members }: ClusterStatus): readonly Finding[] {
+  return members.flatMap(({ name, clockOffsetMillis }) => {
+    const offset = clockOffsetMillis ?? 0;
+    if (Math.abs(offset) <= clockOffsetMillisMax) return [];
+    const far = `${Math.round(Math.abs(offset) / 1000)} s ${offset > 0 ? 'ahead' : 'behind'}`;
+    return [finding('clock', 'problem', `the clock of ${name} is ${far}: check NTP there`)];
+  });
+}

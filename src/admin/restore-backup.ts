@@ -1,0 +1,287 @@
+/**
+ * Creates a data folder from a backup or a snapshot of etcd, for the first server of a new cluster,
+ * which continues with the data that clients had stored in the old one. Its bootstrap record is
+ * that of any server that creates a cluster alone. Its log begins at the backup's state
+ * (storage/offline/new-folder.ts). Whether this cluster ever runs is decided at the first start
+ * (membership/bootstrap/restored-start.ts): the backup may be restored on other servers too.
+ *
+ * Invariant: nothing that exists is overwritten, and a folder that could not be completed is left
+ * empty.
+ */
+
+import * as fs from 'node:fs';
+import { hostname, tmpdir } from 'node:os';
+import { crc32 } from 'node:zlib';
+import { QuorateError } from '../base/errors.js';
+import { revisionSkippedMax } from '../base/limits.js';
+import { silentLog } from '../base/log.js';
+import type { Store } from '../base/store.js';
+import type { Machine } from '../machine/machine.js';
+import {
+  bumpedFloor,
+  floorAt,
+  numbersBehind,
+  replacedBy,
+  rowsForNewCluster,
+} from '../machine/new-cluster.js';
+import { restoredClusterId } from '../membership/bootstrap/restored-start.js';
+import { generatePeerKey, peerIdOfKey } from '../p2p/peer-key.js';
+import type { Index, Membership, ReplacedCluster } from '../raft/types.js';
+import { readConfig } from '../server/config.js';
+import type { EtcdSummary } from '../server/etcd-files/etcd-file.js';
+import { bootstrapAlone, randomHex, sha256 } from '../server/folder/bootstrap.js';
+import { lockStopped, makeFolder } from '../server/folder/folder-access.js';
+import { segmentBytesFor } from '../server/folder/segment-bytes.js';
+import { newHash } from '../server/folder/snapshots.js';
+import { NodeDisk } from '../storage/disk/node-disk.js';
+import { isOfLock } from '../storage/folder/folder-lock.js';
+import { type NewFolderOrder, writeNewFolder } from '../storage/offline/new-folder.js';
+import { StateChunks } from '../wire/log/state-codec.js';
+import { type BackupSummary, type Reported, readWhole, summaryOf, wait } from './backup.js';
+import { importEtcd, isEtcdSnapshot } from './etcd/etcd-import.js';
+import { ImportRows } from './import-rows.js';
+import { withTemporaryStore } from './temporary-store.js';
+
+/** What an empty data folder may contain besides our lock: a folder of the file system. */
+const nothingNames: ReadonlySet<string> = new Set(['lost+found']);
+
+/** Clocks of two machines may differ by this much without a warning, milliseconds. */
+const skewMillisMax = 60_000;
+
+/** Options for the first server of the new cluster. */
+export interface RestoreWords {
+  /** @default data/<id>, as when a server starts */
+  readonly data?: string;
+  /** @default that of the server that made the backup */
+  readonly id?: string;
+  /** Name of the cluster. @default that of the backup */
+  readonly cluster?: string;
+  /** Set if the cluster in the backup is lost: the new one replaces it, and those with these ids.
+   * Their clients switch to the new one. @default it is a copy, which these clients refuse */
+  readonly replaces?: readonly string[];
+  /** The other servers, `host:port`, for a start without PEERS. @default none */
+  readonly peers?: readonly string[];
+  /** The least amount by which the revision rises. @default 0: the clock decides */
+  readonly bumpRevision?: number;
+  /** See `WalOptions`. */
+  readonly segmentBytesMax?: number;
+}
+
+/** A new cluster, ready for its first start. */
+export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
+  readonly from: From;
+  readonly cluster: string;
+  readonly clusterId: string;
+  readonly server: string;
+  readonly data: string;
+  /** Index at which its log begins. */
+  readonly index: Index;
+  readonly revision: number;
+  /** Whether authentication is on. */
+  readonly hasAuthentication: boolean;
+  /** Ids of the clusters whose clients switch to it. */
+  readonly replaces: readonly string[];
+  /** Whether this machine's clock is behind the data. Revisions may then be below those of an
+   * earlier restore. */
+  readonly isClockBehind: boolean;
+}
+
+/**
+ * Creates the data folder of a new cluster's first server from a backup.
+ * @throws QuorateError when the backup is damaged, or the folder is not empty or fails.
+ */
+export function restoreBackup(
+  file: string,
+  words: RestoreWords,
+  reported: Reported,
+): Promise<RestoredCluster> {
+  const read = isEtcdSnapshot(file) ? fromEtcd : fromBackup;
+  return withTemporaryStore(file, tmpdir(), (store) =>
+    restoreFrom(() => read(file, words, reported, store), words, reported),
+  );
+}
+
+/** Like `restoreBackup`, with the state that `read` returns. */
+export async function restoreFrom<From>(
+  read: () => Promise<Source<From>>,
+  words: RestoreWords,
+  reported: Reported,
+): Promise<RestoredCluster<From>> {
+  const usual = checkedNames(words);
+  if (words.data !== undefined) refuseFull(words.data);
+  const source = await read();
+  const { from, machine, replaces, backup, names = usual } = source;
+  const { cluster = names.cluster, id = names.id, data = `data/${id}` } = words;
+  if (words.bumpRevision !== undefined && machine.revision > revisionSkippedMax) {
+    const message = `the revision would be above ${revisionSkippedMax}: lower --bump-revision`;
+    throw new QuorateError('BAD_REQUEST', message);
+  }
+  makeFolder(data);
+  const lock = await lockStopped(data);
+  try {
+    refuseFull(data);
+    const made = await newCluster(source, { id, cluster }, words);
+    const order = {
+      folder: { disk: new NodeDisk(), directory: data, checksum: crc32 },
+      newHash,
+      log: silentLog,
+      backup,
+      segmentBytesMax: words.segmentBytesMax ?? segmentBytesFor(data),
+      progress: reported,
+      ...made,
+    };
+    try {
+      await wait((done) => writeNewFolder(order, done));
+    } catch (error) {
+      empty(data);
+      throw error;
+    }
+    const { clusterId } = made.identity.membership;
+    const { index } = made.header.base;
+    const { revision } = machine;
+    const ids = replaces.map((each) => each.clusterId);
+    const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
+    const isClockBehind = isAheadOfClock(machine);
+    return { from, cluster, clusterId, server: id, data, ...state, replaces: ids, isClockBehind };
+  } finally {
+    lock.release();
+  }
+}
+
+function isAheadOfClock({ revision, znodes, timeMillis }: Machine): boolean {
+  const latestMillis = Date.now() + skewMillisMax;
+  return timeMillis > latestMillis || Math.max(revision, znodes.zxid) > floorAt(latestMillis);
+}
+
+interface Names {
+  readonly id: string;
+  readonly cluster: string;
+}
+
+/** The first state of the new cluster, and where it comes from. */
+export interface Source<From = RestoredCluster['from']> {
+  readonly from: From;
+  /** Its revision is far above those of the old cluster. */
+  readonly machine: Machine;
+  /** For the history of configurations. */
+  readonly origin: string;
+  /** Equal for equal data, on every machine. */
+  readonly fingerprint: string;
+  readonly names?: Names;
+  readonly replaces: readonly ReplacedCluster[];
+  readonly backup: NewFolderOrder['backup'];
+}
+
+async function fromBackup(
+  file: string,
+  words: RestoreWords,
+  reported: Reported,
+  store: Store | undefined,
+): Promise<Source> {
+  const { backup, machine } = await readWhole(file, reported, store);
+  const from = summaryOf(file, backup, machine);
+  const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
+  const names = { id: from.server, cluster: from.cluster };
+  const replaces = replacedIn(words, machine, from.clusterId);
+  machine.beginAnew(bumpedFloor(floorAt(Date.now()), from.revision, words.bumpRevision ?? 0));
+  return { from, machine, origin, fingerprint: from.sha256, names, replaces, backup: file };
+}
+
+async function fromEtcd(
+  file: string,
+  words: RestoreWords,
+  reported: Reported,
+  store: Store | undefined,
+): Promise<Source> {
+  if (words.replaces !== undefined) {
+    const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
+    throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
+  }
+  const rows = new ImportRows(store);
+  const { summary: from, machine } = await importEtcd(file, reported, rows, words.bumpRevision);
+  const origin = `etcd at revision ${from.revision}`;
+  return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };
+}
+
+/** The clusters that the new one replaces. */
+function replacedIn(
+  { replaces }: RestoreWords,
+  machine: Machine,
+  clusterId: string,
+): readonly ReplacedCluster[] {
+  if (replaces === undefined) return [];
+  const { appliedIndex: sharedIndex } = machine;
+  // It is unknown which entries the others had in common with it.
+  const others = replaces.map((id) => ({ clusterId: id, sharedIndex: 0 }));
+  return replacedBy([{ clusterId, sharedIndex }, ...others], machine.configuration().configuration);
+}
+
+/** Creates a cluster of one server, whose log begins with the state of another cluster. */
+async function newCluster(
+  { machine, origin: from, fingerprint, replaces }: Source<unknown>,
+  { id: name, cluster: clusterName }: Names,
+  { peers = [], bumpRevision = 0 }: RestoreWords,
+): Promise<Pick<NewFolderOrder, 'identity' | 'origin' | 'header' | 'chunks'>> {
+  const privateKey = await generatePeerKey();
+  const incarnation = randomHex();
+  const foundingMember = { peerId: peerIdOfKey(privateKey), incarnation, name };
+  const {
+    clusterId: random,
+    memberId,
+    base: bootstrapped,
+  } = bootstrapAlone(clusterName, foundingMember);
+  // Only one of several restored servers keeps its copy, so their options must be equal too.
+  const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));
+  const clusterId = restoredClusterId(random, digest);
+  // New servers start from this configuration, so they know the replaced clusters at once, too.
+  const origin = { ...bootstrapped, configuration: { ...bootstrapped.configuration, replaces } };
+  const membership: Membership = { clusterName, clusterId, memberId, joinIndex: 0 };
+  const { base, timeMillis, version, rows } = machine.freeze();
+  const index = numbersBehind(base.index, floorAt(Date.now()));
+  const restored = { clusterName, index, peers, group: [] };
+  const time = new Date().toISOString();
+  const reason = `restored by the operator on ${hostname()} at ${time}, from ${from}`;
+  const { term } = base;
+  const configuration = { ...origin.configuration, reason };
+  const beginning = { index, term, timeMillis, reason, foundingMember: memberId };
+  return {
+    identity: { privateKey, incarnation, membership, restored },
+    origin,
+    header: {
+      clusterId,
+      base: { index, term, configuration, configurationIndex: index },
+      timeMillis,
+      version,
+    },
+    chunks: new StateChunks(rowsForNewCluster(rows, beginning)),
+  };
+}
+
+/** Checks names as `quorate start` does. @returns them, or its defaults. */
+function checkedNames({ id, data, cluster, replaces = [] }: RestoreWords): Names {
+  const read = readConfig({ flags: { id, data, cluster }, environment: {} });
+  const faults = read.ok ? [] : [...read.faults];
+  for (const lost of replaces) {
+    if (!/^[0-9a-f]{64}$/.test(lost)) faults.push(`"${lost}" is not a cluster id (64 hex digits)`);
+  }
+  if (read.ok && faults.length === 0) return read.config;
+  throw new QuorateError('BAD_REQUEST', faults.join('; '));
+}
+
+function refuseFull(folder: string): void {
+  if (contentOf(folder).length === 0) return;
+  const message = `${folder} is not empty: move it away, or name another folder with --data`;
+  throw new QuorateError('BAD_REQUEST', message);
+}
+
+/** Empties a folder that was empty before. */
+function empty(folder: string): void {
+  for (const name of contentOf(folder)) {
+    fs.rmSync(`${folder}/${name}`, { recursive: true, force: true });
+  }
+}
+
+function contentOf(folder: string): readonly string[] {
+  if (!fs.existsSync(folder)) return [];
+  return fs.readdirSync(folder).filter((name) => !nothingNames.has(name) && !isOfLock(name));
+}

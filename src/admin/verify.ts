@@ -1,0 +1,295 @@
+/**
+ * Verifies the data folder of a stopped server: reads everything that matters and reports what is
+ * wrong. Operators use it before a start, and for copies that are never started. The modules of
+ * storage/ check each file. This one checks that the files fit together: the log belongs to the
+ * identity, each snapshot belongs to the log, and a log without its beginning has a checkpoint or a
+ * snapshot that covers it.
+ *
+ * Invariant: it changes nothing except the lock, which it holds meanwhile.
+ */
+
+import * as fs from 'node:fs';
+import { crc32 } from 'node:zlib';
+import { QuorateError } from '../base/errors.js';
+import { machineVersions } from '../machine/versions.js';
+import type { Index, LogBase, Membership } from '../raft/types.js';
+import { machineIn } from '../replica/checkpoints/open-state.js';
+import { misfit } from '../replica/consensus/restore.js';
+import { promised } from '../server/folder/disk-errors.js';
+import { lockDataFolder } from '../server/folder/folder-access.js';
+import { newHash, storeName } from '../server/folder/snapshots.js';
+import type { CheckedFolder } from '../storage/disk/checked-file.js';
+import type { DiskError } from '../storage/disk/disk.js';
+import { NodeDisk } from '../storage/disk/node-disk.js';
+import {
+  checkAddressBook,
+  type Identity,
+  loadBootstrap,
+  loadIdentity,
+} from '../storage/folder/folder-files.js';
+import {
+  type CheckedLog,
+  type CheckListener,
+  checkLog,
+  type Finding,
+} from '../storage/offline/log-check.js';
+import { rescuedLogName } from '../storage/offline/rescue.js';
+import { listSnapshots, snapshotsFolder } from '../storage/snapshots/snapshot-files.js';
+import { countingSink } from '../storage/snapshots/snapshot-reader.js';
+import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
+import { openStore } from '../storage/store/lmdb-store.js';
+import { storeError } from '../storage/store/store-error.js';
+import { verifyStore } from '../storage/store/verifier.js';
+import type { SnapshotHeader } from '../wire/log/snapshot-codec.js';
+
+export type { Finding } from '../storage/offline/log-check.js';
+
+/** The result of verifying a folder. */
+export interface VerifiedFolder {
+  /** No finding of type `damage` was reported. */
+  readonly isWhole: boolean;
+  readonly bytes: number;
+  /** The server's membership; null: it is in no cluster, or that cannot be read. */
+  readonly place: Membership | null;
+  /** The entries that a start reads; null: there is no log, or it cannot be opened. */
+  readonly log: { readonly first: number; readonly last: number } | null;
+  /** The number of undamaged ones. */
+  readonly snapshots: number;
+}
+
+/** Receives findings and progress. */
+export interface VerifyListener {
+  found(finding: Finding): void;
+  /** Bytes read so far, and in total. */
+  progress(bytes: number, total: number): void;
+}
+
+/** Advice for a file without which the server has no identity. */
+const identityAdvice =
+  'restore the file from a copy, or move the folder away and let this server join again as a new ' +
+  'member';
+
+const unlike = 'its contents are not as they were written';
+
+/**
+ * Verifies a data folder.
+ * @throws QuorateError when it is not a data folder, or a server runs on it.
+ */
+export async function verifyFolder(
+  path: string,
+  listener: VerifyListener,
+): Promise<VerifiedFolder> {
+  const lock = await lockDataFolder(path, ['identity.json', 'log', 'bootstrap.json']);
+  try {
+    return await new Verification(path, listener).run();
+  } finally {
+    lock.release();
+  }
+}
+
+class Verification implements CheckListener {
+  readonly #path: string;
+  readonly #listener: VerifyListener;
+  readonly #folder: CheckedFolder;
+  #isWhole = true;
+  #bytes = 0;
+  #total = 0;
+
+  constructor(path: string, listener: VerifyListener) {
+    this.#path = path;
+    this.#listener = listener;
+    this.#folder = { disk: new NodeDisk(), directory: path, checksum: crc32 };
+  }
+
+  async run(): Promise<VerifiedFolder> {
+    const place = await this.#smallFiles();
+    const directory = this.#logDirectory(place);
+    this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsFolder}`);
+    const log = await this.#log(directory, place);
+    const snapshots = await this.#snapshots(log, place);
+    if (log !== null && place !== null) await this.#store(log, place, snapshots > 0);
+    const base = log?.image.base ?? null;
+    return {
+      isWhole: this.#isWhole,
+      bytes: this.#bytes,
+      place,
+      log: log === null || base === null ? null : entriesOf(log, base),
+      snapshots,
+    };
+  }
+
+  found(finding: Finding): void {
+    if (finding.type === 'damage') this.#isWhole = false;
+    this.#listener.found(finding);
+  }
+
+  read(bytes: number): void {
+    this.#bytes += bytes;
+    this.#listener.progress(this.#bytes, Math.max(this.#total, this.#bytes));
+  }
+
+  /** Checks identity, bootstrap record and address book. @returns the identity's membership */
+  async #smallFiles(): Promise<Membership | null> {
+    const folder = this.#folder;
+    const identity = await this.#checked<Identity>('identity.json', identityAdvice, (done) =>
+      loadIdentity(folder, done),
+    );
+    if (identity === null && this.#isWhole && fs.existsSync(`${this.#path}/log`)) {
+      this.#whole('damage', 'identity.json', 'it is missing, and there is a log', identityAdvice);
+    }
+    if (identity?.fault !== undefined) {
+      const todo = 'start this server while its cluster has a leader: it repairs itself';
+      this.#whole('damage', 'identity.json', identity.fault, todo);
+    }
+    const place = identity?.membership ?? null;
+    const moveAway =
+      place !== null
+        ? 'nothing: a member no longer needs it, and the next start sets it aside'
+        : 'move the folder away and start this server again';
+    await this.#checked('bootstrap.json', moveAway, (done) => loadBootstrap(folder, done));
+    await this.#checked(
+      'peers.json',
+      'delete that file: it is created again',
+      (done) => checkAddressBook(folder, done),
+      'remark',
+    );
+    if (fs.existsSync(`${this.#path}/ran-twice.json`)) {
+      const reason = 'a copy of this folder was in use: no server starts here';
+      this.#whole('remark', 'ran-twice.json', reason, 'see "A data folder that runs twice"');
+    }
+    return place;
+  }
+
+  async #checked<T>(
+    name: string,
+    todo: string,
+    load: (done: (error: DiskError | null, value: T | null) => void) => void,
+    type: Finding['type'] = 'damage',
+  ): Promise<T | null> {
+    return new Promise((resolve) => {
+      load((error, value) => {
+        const reason = error?.code === 'DAMAGED' ? unlike : error?.message;
+        if (reason !== undefined) this.#whole(type, name, reason, todo);
+        resolve(value);
+      });
+    });
+  }
+
+  /** After a rescue that a power failure interrupted, the log has another name. */
+  #logDirectory(place: Membership | null): string {
+    const log = `${this.#path}/log`;
+    if (place === null) return log;
+    const made = `${this.#path}/${rescuedLogName(place.clusterId)}`;
+    return fs.existsSync(made) && fs.readdirSync(made).length > 0 ? made : log;
+  }
+
+  async #log(directory: string, place: Membership | null): Promise<CheckedLog | null> {
+    if (!fs.existsSync(directory)) {
+      if (place !== null) this.#whole('damage', 'log', 'it is missing', identityAdvice);
+      return null;
+    }
+    const order = { ...this.#folder, directory, owner: place };
+    return promised<CheckedLog | null>((done) => checkLog(order, this, done));
+  }
+
+  /** @returns the number of undamaged snapshots */
+  #snapshots(log: CheckedLog | null, place: Membership | null): Promise<number> {
+    const validate = log === null ? () => null : validateOf(log, place);
+    const deps = { ...this.#folder, newHash };
+    const admit = (header: SnapshotHeader, index: Index): SnapshotSink | string => {
+      if (header.base.index !== index) return `it is of entry ${header.base.index}`;
+      return validate(header) ?? countingSink;
+    };
+    return new Promise((resolve, reject) => {
+      listSnapshots(this.#path, deps, admit, (error, listed) => {
+        if (error !== null) return reject(new QuorateError('DISK_FAILED', error.message));
+        let good = 0;
+        for (const each of listed) {
+          this.read(fs.statSync(each.file).size);
+          if ('read' in each) good += 1;
+          else this.#badSnapshot(each.file, each.fault);
+        }
+        resolve(good);
+      });
+    });
+  }
+
+  #badSnapshot(file: string, { code, message }: DiskError): void {
+    const type = code === 'NOT_ADMITTED' ? 'remark' : 'damage';
+    const reason = message.replace(`${file}: `, '');
+    const todo = 'delete that file: a server needs it only if it has no store';
+    this.found({ type, file, offset: null, entries: null, reason, todo });
+  }
+
+  /** A log without its beginning needs a checkpoint or a snapshot. */
+  async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
+    const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId);
+    if (error === null) return;
+    const { manifest, image } = log;
+    const isReplaceable =
+      hasSnapshot || manifest === null || image.base?.index === manifest.origin.index;
+    if (isReplaceable && (error.code === 'ENOENT' || error.code === 'NOT_ADMITTED')) return;
+    const todo = isReplaceable
+      ? 'delete that directory: the next start builds it again'
+      : 'let this server repair itself from the other members; without any, restore a backup';
+    this.#whole('damage', storeName, error.message, todo);
+  }
+
+  #whole(type: Finding['type'], name: string, reason: string, todo: string): void {
+    const file = `${this.#path}/${name}`;
+    this.found({ type, file, offset: null, entries: null, reason, todo });
+  }
+}
+
+/** Returns why a store is damaged or does not belong to this log; null: it is good. */
+async function validateStore(
+  directory: string,
+  { image }: CheckedLog,
+  clusterId: string,
+): Promise<DiskError | null> {
+  if (!fs.existsSync(directory)) return { code: 'ENOENT', message: 'it is missing' };
+  // In a child process, because a damaged page may crash the engine.
+  const error = await verifyStore(directory);
+  if (error !== null) return error;
+  const store = await openStore(directory, { readOnly: true }).catch(storeError);
+  if ('code' in store) return store;
+  const { termRuns, configurations, index } = image;
+  const recovered = {
+    base: image.base as LogBase,
+    termRuns,
+    configurations,
+    lastIndex: index.lastIndex,
+  };
+  const found = machineIn(store, { clusterId, recovered, newestVersion: machineVersions.newest });
+  await new Promise<void>((closed) => store.close(closed));
+  return 'code' in found ? found : null;
+}
+
+/** Returns why a snapshot does not belong to this log; null: it does. */
+function validateOf(
+  { image }: CheckedLog,
+  place: Membership | null,
+): (header: SnapshotHeader) => string | null {
+  const { termRuns, configurations, index } = image;
+  const base = image.base as LogBase;
+  const recovered = { base, termRuns, configurations, lastIndex: index.lastIndex };
+  const { newest: newestVersion } = machineVersions;
+  return (header) => {
+    const clusterId = place?.clusterId ?? header.clusterId;
+    const fault = misfit(header, { clusterId, recovered, newestVersion });
+    const isBase = header.base.index === base.index;
+    return fault ?? (isBase ? null : `the log begins at entry ${base.index}`);
+  };
+}
+
+function entriesOf({ image }: CheckedLog, { index }: LogBase): VerifiedFolder['log'] {
+  return { first: index + 1, last: image.index.lastIndex };
+}
+
+/** Total size of a folder's files, bytes; 0: it does not exist. */
+function sizeOf(folder: string): number {
+  if (!fs.existsSync(folder)) return 0;
+  let bytes = 0;
+  for (const name of fs.readdirSync(folder)) bytes += fs.statSync(`${folder}/${name}`).size;
+  return bytes;
+}

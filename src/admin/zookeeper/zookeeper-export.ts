@@ -1,0 +1,167 @@
+/**
+ * Writes the znodes and sessions of a cluster as a data folder of ZooKeeper: one snapshot
+ * (zookeeper-files.ts). It takes a backup first, and converts it.
+ *
+ * Invariant: the snapshot gets its name only when it is complete and on disk.
+ */
+
+import { createHash } from 'node:crypto';
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import { QuorateError } from '../../base/errors.js';
+import { JuteWriter } from '../../compat/zookeeper/jute.js';
+import type { Machine } from '../../machine/machine.js';
+import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
+import type { Acl, Znode } from '../../machine/znodes/znode.js';
+import { configPath } from '../../machine/znodes/znode-path.js';
+import type { ReadableTree } from '../../machine/znodes/znodes.js';
+import { NodeDisk } from '../../storage/disk/node-disk.js';
+import { type Reported, readWhole, wait } from '../backup.js';
+import { withTemporaryStore } from '../temporary-store.js';
+import {
+  adler32,
+  fileHeader,
+  specialOwner,
+  versionFolder,
+  type ZooKeeperSummary,
+  zxidsPerEpoch,
+} from './zookeeper-files.js';
+
+/** The file is written in parts of about this size, bytes. */
+const partBytes = 1024 * 1024;
+
+/** Most ACLs that are remembered. They take about 10 MB. */
+const knownAclsMax = 100_000;
+
+/** A folder that was written. ZooKeeper needs a setting for nodes with a time to live. */
+export interface ExportedZnodes extends ZooKeeperSummary {
+  readonly hasTtlNodes: boolean;
+}
+
+/**
+ * Creates `version-2` in a folder.
+ * @param save writes a backup of the cluster to the given file
+ * @throws QuorateError when the folder has data or the disk fails; errors of `save`.
+ */
+export async function exportZooKeeper(
+  folder: string,
+  save: (backup: string) => Promise<unknown>,
+  reported: Reported,
+): Promise<ExportedZnodes> {
+  const below = join(folder, versionFolder);
+  const temporary = join(folder, `export.${process.pid}.tmp`);
+  // Ctrl-C ends the process at once.
+  const remove = (): void => fs.rmSync(temporary, { force: true });
+  try {
+    fs.mkdirSync(folder, { recursive: true });
+    if (fs.existsSync(below) && fs.readdirSync(below).length > 0) {
+      throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another folder`);
+    }
+    process.once('exit', remove);
+    await save(temporary);
+    return await withTemporaryStore(temporary, folder, async (store) => {
+      const { machine } = await readWhole(temporary, reported, store);
+      const { tree, sessions } = machine.znodes;
+      const { acls, hasTtlNodes } = surveyOf(tree);
+      await fs.promises.writeFile(temporary, sealed(partsOf(machine, acls)), { flush: true });
+      // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
+      const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
+      const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
+      fs.mkdirSync(below, { recursive: true });
+      await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
+      await wait((done) => new NodeDisk().syncDirectory(below, done));
+      const { count: znodes, ephemerals } = tree.totals;
+      return { folder, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
+    });
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error;
+    const message = `cannot write ${folder}: ${error.message}; choose another folder`;
+    throw new QuorateError('DISK_FAILED', message);
+  } finally {
+    process.off('exit', remove);
+    if (fs.existsSync(temporary)) remove();
+  }
+}
+
+/** All nodes, parents first, each with the number of its ACL. The numbers count from 1. Equal ACLs
+ * have the same one, unless there are so many others that the first was forgotten. */
+function* nodesOf(tree: ReadableTree): Generator<readonly [Znode, number]> {
+  const numbers = new Map<string, number>();
+  let last = 0;
+  for (const node of tree.all()) {
+    const digest = createHash('sha256').update(node.acl.load()).digest('base64');
+    if (!numbers.has(digest)) numbers.set(digest, ++last);
+    yield [node, numbers.get(digest) as number];
+    if (numbers.size === knownAclsMax) numbers.clear();
+  }
+}
+
+/** The number of ACLs, and whether any node has a time to live. */
+function surveyOf(tree: ReadableTree): { readonly acls: number; readonly hasTtlNodes: boolean } {
+  const survey = { acls: 0, hasTtlNodes: false };
+  for (const [{ ttlMillis }, acl] of nodesOf(tree)) {
+    survey.acls = Math.max(survey.acls, acl);
+    survey.hasTtlNodes ||= ttlMillis > 0;
+  }
+  return survey;
+}
+
+function* partsOf({ znodes, leases }: Machine, acls: number): Generator<Uint8Array> {
+  const out = new JuteWriter(Number.POSITIVE_INFINITY);
+  const noDatabaseId = -1;
+  out.int(fileHeader.snapshot);
+  out.int(fileHeader.version);
+  out.long(noDatabaseId);
+  out.int(znodes.sessions.size);
+  for (const id of znodes.sessions.keys()) {
+    out.long(id);
+    out.int(leases.state(id)?.ttlMillis ?? 0);
+  }
+  out.int(acls);
+  let written = 0;
+  for (const [{ acl }, number] of nodesOf(znodes.tree)) {
+    if (number > written) writeAcl(out, acl, ++written);
+    if (out.length >= partBytes) yield out.take();
+  }
+  for (const [node, acl] of nodesOf(znodes.tree)) {
+    writeNode(out, node, znodes.tree.dataOf(node), acl);
+    if (out.length >= partBytes) yield out.take();
+  }
+  out.string('/');
+  yield out.take();
+}
+
+function writeAcl(out: JuteWriter, { entries }: Acl, number: number): void {
+  out.long(number);
+  out.int(entries.length);
+  for (const { permissions, scheme, id } of entries) {
+    out.int(permissions);
+    out.string(scheme);
+    out.string(id);
+  }
+}
+
+function writeNode(out: JuteWriter, node: Znode, data: Uint8Array | null, acl: number): void {
+  const { path, ttlMillis } = node;
+  out.string(path === '/' ? '' : path);
+  // It lists the members of Quorate.
+  out.buffer(path === configPath ? new Uint8Array(0) : data);
+  for (const long of [acl, node.czxid, node.mzxid, node.ctime, node.mtime]) out.long(long);
+  for (const int of [node.version, node.creates, node.aversion]) out.int(int);
+  if (node.isContainer) out.long(specialOwner.container);
+  else out.long(ttlMillis > 0 ? specialOwner.ttl + BigInt(ttlMillis) : node.owner);
+  out.long(node.pzxid);
+}
+
+/** Adds the checksum. */
+function* sealed(parts: Iterable<Uint8Array>): Generator<Uint8Array> {
+  let sum = 1;
+  for (const part of parts) {
+    sum = adler32(part, sum);
+    yield part;
+  }
+  const out = new JuteWriter(partBytes);
+  out.long(sum);
+  out.string('/');
+  yield out.take();
+}

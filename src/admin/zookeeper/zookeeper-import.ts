@@ -1,0 +1,216 @@
+/**
+ * Reads the data folder of a ZooKeeper server into a machine: its newest complete snapshot, and the
+ * log after it. Nodes keep their numbers and ACLs, and sessions keep their ids and passwords.
+ * Source: docs/adr/0089.
+ *
+ * Invariant: a folder that visibly lacks a transaction is refused.
+ */
+
+import { existsSync } from 'node:fs';
+import { QuorateError } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { commandBytesMax } from '../../base/limits.js';
+import { oneLine } from '../../base/one-line.js';
+import { WireError } from '../../encoding/wire-error.js';
+import { MachineImporting } from '../../machine/importing.js';
+import type { Machine } from '../../machine/machine.js';
+import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
+import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import { permission } from '../../machine/znodes/acl.js';
+import type { ImportedZnode } from '../../machine/znodes/znode-importing.js';
+import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
+import { configPath } from '../../machine/znodes/znode-path.js';
+import { passwordBytes } from '../../machine/znodes/znodes.js';
+import { ImportRows } from '../import-rows.js';
+import {
+  filesOf,
+  type NumberedFile,
+  readLog,
+  readSnapshot,
+  type StoredState,
+  specialOwner,
+  type ZooKeeperSummary,
+  zxidsPerEpoch,
+} from './zookeeper-files.js';
+import { type StoredNode, StoredNodes } from './zookeeper-nodes.js';
+import { Replay, readHeader } from './zookeeper-replay.js';
+
+/** Where the files are. */
+export interface ZooKeeperFolders {
+  /** ZooKeeper's `dataDir`. */
+  readonly folder: string;
+  /** Its `dataLogDir`. @default the same */
+  readonly logDir?: string;
+  /** Accepts a snapshot without any log. */
+  readonly withoutLog?: boolean;
+}
+
+const otherServer = 'use the folder of another server';
+
+/** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
+export async function importZooKeeper(
+  { folder, logDir = folder, withoutLog = false }: ZooKeeperFolders,
+  rows = new ImportRows(),
+): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
+  if (!existsSync(folder)) throw refusal(`${folder} does not exist: name ZooKeeper's dataDir`);
+  if (!existsSync(logDir)) throw refusal(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
+  const snapshots = await reading(folder, () => filesOf(folder, 'snapshot'));
+  if (snapshots.length === 0) throw refusal(`${folder} has no snapshot: name ZooKeeper's dataDir`);
+  const logs = await reading(logDir, () => filesOf(logDir, 'log'));
+  if (logs.length === 0 && !withoutLog) {
+    const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
+    throw refusal(`${logDir} has no log, so the last writes may be missing: ${advice}`);
+  }
+  const { state, zxid: from } = await newestOf(snapshots, rows);
+  const zxid = await replay(state, from, logs, rows);
+  const machine = await reading(folder, () => machineOf(state, zxid, rows));
+  const { tree, sessions } = machine.znodes;
+  const { count: znodes, ephemerals } = tree.totals;
+  const counts = { znodes, ephemerals, sessions: sessions.size };
+  return { summary: { folder, zxid, ...counts }, machine };
+}
+
+/** A server that stops while it writes a snapshot leaves it incomplete. Then an older one
+ * counts. */
+async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows) {
+  const errors: unknown[] = [];
+  for (const { file, zxid } of snapshots.toReversed()) {
+    const nodes = new StoredNodes(rows, errors.length);
+    const take = (path: string, node: StoredNode): Promise<void> => {
+      nodes.set(path, node);
+      return rows.drain();
+    };
+    try {
+      const sessions = await reading(file, () => readSnapshot(file, take));
+      return { state: { sessions, nodes }, zxid };
+    } catch (error) {
+      if (error instanceof QuorateError && error.code === 'DISK_FAILED') throw error;
+      errors.push(error);
+    }
+  }
+  throw errors[0];
+}
+
+/** Applies all transactions after a zxid. @returns the last zxid */
+async function replay(
+  state: StoredState,
+  from: number,
+  logs: readonly NumberedFile[],
+  rows: ImportRows,
+): Promise<number> {
+  const replaying = new Replay(state);
+  let last = from;
+  const first = logs.findLastIndex(({ zxid }) => zxid <= from + 1);
+  for (const { file } of logs.slice(Math.max(first, 0))) {
+    await reading(file, async () => {
+      for await (const reader of readLog(file)) {
+        const header = readHeader(reader);
+        const { zxid } = header;
+        if (zxid <= last) continue;
+        const beginsEpoch = zxid % zxidsPerEpoch <= 1;
+        if (zxid !== last + 1 && !beginsEpoch) throw new WireError(lacking(last));
+        replaying.apply(header, reader);
+        last = zxid;
+        await rows.drain();
+      }
+    });
+  }
+  // As ZooKeeper does when it starts.
+  const orphans = new Set<LeaseId>();
+  for (const [, { owner }] of state.nodes.entries()) {
+    if (kindOf(owner, state).owner !== 0 && !state.sessions.has(owner)) orphans.add(owner);
+  }
+  for (const owner of orphans) replaying.close(owner, last);
+  return last;
+}
+
+async function machineOf(state: StoredState, last: number, rows: ImportRows): Promise<Machine> {
+  const nowMillis = Date.now();
+  const floor = floorAt(nowMillis);
+  // Clients may have seen later zxids: an election raises the zxid without a transaction.
+  const zxid = numbersBehind(last, floor);
+  if (zxid > Number.MAX_SAFE_INTEGER / 2) throw new WireError('its zxid is above 2^52');
+  // `resetConfig` adds its node if that is missing.
+  let nodes = Number(state.nodes.get(configPath) === undefined);
+  for (const [, { mzxid, pzxid }] of state.nodes.entries()) {
+    if (Math.max(mzxid, pzxid) > last) throw new WireError(lacking(last));
+    nodes += 1;
+  }
+  resetConfig(state, zxid);
+  const importing = new MachineImporting(rows);
+  for (const [id, timeoutMillis] of state.sessions) importing.lease(id, timeoutMillis);
+  const passwords = new Map([...state.sessions.keys()].map((id) => [id, passwordOf(id)]));
+  const tree = importing.znodes({ zxid, nodes }, passwords);
+  for (const node of nodesOf(state)) {
+    tree.add(node);
+    await rows.drain();
+  }
+  tree.finish();
+  return importing.finish(1, 0, nowMillis, floor);
+}
+
+/** Curator would connect to the old servers in this node. ZooKeeper 3.4 does not have it. */
+function resetConfig({ nodes }: StoredState, zxid: number): void {
+  const acl = [{ permissions: permission.read, scheme: 'world', id: 'anyone' }];
+  const zeros = { czxid: 0, pzxid: 0, ctime: 0, mtime: 0, version: 0, creates: 0, owner: 0 };
+  const old = nodes.get(configPath) ?? { ...zeros, acl, aversion: -1, mzxid: 0, data: null };
+  const mzxid = old.data?.length ? zxid : old.mzxid;
+  nodes.set(configPath, { ...old, data: new Uint8Array(0), mzxid });
+}
+
+function* nodesOf(state: StoredState): Generator<ImportedZnode> {
+  for (const [path, { acl, data, ...stored }] of state.nodes.entries()) {
+    if (acl === undefined) throw new WireError(`the ACL of ${shown(path)} is missing`);
+    if ((data?.length ?? 0) > commandBytesMax) {
+      throw refusal(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
+    }
+    yield { path, data, acl, ...stored, ...kindOf(stored.owner, state) };
+  }
+}
+
+/** What the stored owner of a node means. */
+function kindOf(owner: LeaseId, { sessions }: StoredState) {
+  const plain = { owner: 0, isContainer: false, ttlMillis: 0 };
+  if (owner === specialOwner.container) return { ...plain, isContainer: true };
+  const ttlMillis = Number(BigInt(owner) - specialOwner.ttl);
+  // The sessions of the server with the id 255 look the same.
+  const hasTtl = ttlMillis > 0 && ttlMillis <= ttlMillisMax && !sessions.has(owner);
+  return hasTtl ? { ...plain, ttlMillis } : { ...plain, owner };
+}
+
+/** ZooKeeper stores no passwords. It takes them from java.util.Random, with the id as the seed. */
+function passwordOf(session: LeaseId): Uint8Array {
+  const [zooKeepersMask, multiplier] = [0xb341_5c00n, 0x5_deec_e66dn];
+  let seed = BigInt(session) ^ zooKeepersMask ^ multiplier;
+  const password = Buffer.alloc(passwordBytes);
+  for (let at = 0; at < passwordBytes; at += 4) {
+    seed = BigInt.asUintN(48, seed * multiplier + 11n);
+    password.writeUInt32LE(Number(seed >> 16n), at);
+  }
+  return password;
+}
+
+function lacking(last: number): string {
+  return `the log lacks the transactions after zxid 0x${last.toString(16)}`;
+}
+
+function shown(path: string): string {
+  return oneLine(path, 200);
+}
+
+function refusal(message: string): QuorateError {
+  return new QuorateError('BAD_REQUEST', message);
+}
+
+/** Runs `work`, and names the file in its errors. */
+async function reading<T>(file: string, work: () => T | Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (error instanceof WireError || error instanceof StateRowError) {
+      throw new QuorateError('DAMAGED', `cannot import ${file}: ${error.message}; ${otherServer}`);
+    }
+    if (error instanceof QuorateError || !(error instanceof Error && 'code' in error)) throw error;
+    throw refusal(`cannot read ${file}: ${error.message}`);
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * The interface between the front end for gRPC and JSON, and the APIs that it serves.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Usage } from '../../base/usage.js';
+import type { GrpcError } from '../../grpc/grpc-status.js';
+import type { Call, ClientPath, Service } from '../../grpc/methods.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import { statusBeyondHost } from '../../wire/client/remote-view.js';
+import type { Gate } from './authorizer.js';
+import type { LocalState } from './local-state.js';
+import type { ServerSession } from './server-session.js';
+
+/** What an API works with. It lasts as long as its replica. */
+export interface Backend {
+  readonly replica: ReplicaApi;
+  /** Executes what the server does itself, without a check of permissions. For the writes of a
+   * client, use `sessionOf` (guarded-calls.ts). */
+  readonly session: ServerSession;
+  readonly local: LocalState;
+  readonly gate: Gate;
+  readonly clock: Clock;
+}
+
+/** A page for GET requests. A body that is not text is sent as JSON. */
+export interface Page {
+  readonly status: number;
+  readonly body: string | object;
+}
+
+/** Services that belong together. */
+export interface Api {
+  /** By full name, such as `etcdserverpb.KV`. */
+  readonly services: Readonly<Record<string, Service>>;
+  /** The methods that are served as JSON, by path: `/v3/kv/put` is `etcdserverpb.KV/Put`. */
+  readonly jsonPaths: Readonly<Record<string, string>>;
+  /** Whether unknown fields in JSON are an error. Otherwise they are ignored. */
+  readonly isStrict: boolean;
+  /** How much of each of its limits is used. */
+  readonly usages?: () => readonly Usage[];
+  /** Called before its replica ends, while its calls can still send. */
+  readonly leave?: () => void;
+  /** `token` is the header `authorization`. */
+  readonly pages?: Readonly<
+    Record<string, (query: URLSearchParams, client: ClientPath, token: string | undefined) => Page>
+  >;
+}
+
+/** The status of the cluster, without addresses that would mislead this client. */
+export function statusFor(replica: ReplicaApi, { isOnThisHost }: ClientPath): ClusterStatus {
+  return isOnThisHost ? replica.status() : statusBeyondHost(replica.status());
+}
+
+/** Whether this server is in a cluster that has a leader. */
+export function isServing(replica: ReplicaApi): boolean {
+  return replica.memberId !== null && replica.leaderless() === null;
+}
+
+/** Returns a reply with the type of its kind, which must be this one. */
+export function replyOf<K extends Reply['kind']>(
+  reply: Reply,
+  kind: K,
+): Extract<Reply, { readonly kind: K }> {
+  assert(reply.kind === kind, `${kind} expected, not ${reply.kind}`);
+  return reply as Extract<Reply, { readonly kind: K }>;
+}
+
+/** Makes the `orFail` of an API: it handles an outcome, or ends the call with the API's error. */
+export function orFailWith(translate: (error: ErrorInfo) => GrpcError) {
+  return <R, T>(call: Call<R>, done: (value: T) => void) =>
+    (outcome: Outcome<T>): void => {
+      if (outcome.ok) done(outcome.value);
+      else call.fail(translate(outcome.error));
+    };
+}

@@ -1,0 +1,140 @@
+/**
+ * Waits at the server until a client has its turn in the queue of a lock. The queue is a range of
+ * keys with leases, and the key that was created first holds the lock. With n holders, the first n
+ * keys do.
+ *
+ * Invariants: a client gets its turn only if its key was in the queue, with fewer than n older
+ * ones. A client that stops waiting gives up a key that its call has created,
+ * unless a repeat of the call has written the key since. That repeat may hold the lock.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { conditional, wholeRange } from '../../machine/commands/built-commands.js';
+import type {
+  Claim,
+  KeyRange,
+  KeyValue,
+  RangeOp,
+  TxnOp,
+} from '../../machine/commands/key-commands.js';
+import type { ClientWatches } from '../../replica/api.js';
+import type { Backend } from './api.js';
+import { noKeys } from './local-state.js';
+
+/** The keys of a lock. */
+export interface LockQueue {
+  readonly keys: KeyRange;
+  /** More than one needs `isSequential`. */
+  readonly holders: number;
+  /** Older keys come first, so no read needs to sort the queue. */
+  readonly isSequential: boolean;
+}
+
+/** A place in a queue. */
+export interface Place extends Claim {
+  /** The call has created the key. Otherwise it must have written the key again. */
+  readonly isNew: boolean;
+}
+
+const lost: ErrorInfo = {
+  code: 'LEASE_NOT_FOUND',
+  message: 'the place in the queue of the lock is lost, because its lease has ended',
+};
+
+/** One client's wait for a lock, until no older key is in the queue. */
+export class LockTurn {
+  readonly #backend: Backend;
+  readonly #queue: LockQueue;
+  readonly #place: Place;
+  /** Null: the wait has ended. */
+  #done: ((error: ErrorInfo | null) => void) | null = null;
+  #watches: ClientWatches | null = null;
+
+  constructor(backend: Backend, queue: LockQueue, place: Place) {
+    this.#backend = backend;
+    this.#queue = queue;
+    this.#place = place;
+  }
+
+  /**
+   * @param done called once: with null when it is the client's turn, else with the error.
+   * @param blocked called whenever another client is ahead
+   */
+  wait(done: (error: ErrorInfo | null) => void, blocked: () => void = () => undefined): void {
+    this.#done = done;
+    const { keys, holders, isSequential } = this.#queue;
+    const { key, createRevision } = this.#place;
+    const older: RangeOp = isSequential
+      ? wholeRange({ key: keys.key, end: key })
+      : { ...wholeRange(keys), sortBy: 'create', maxCreateRevision: createRevision - 1 };
+    const before = { ...older, descending: true, limit: holders, keysOnly: true };
+    const success = [wholeRange({ key, end: null }), before];
+    const look = (): void => {
+      this.#read({ ...noKeys, success }, ([own, found], revision) => {
+        // The lease may have expired during the wait.
+        if (own?.[0]?.createRevision !== createRevision) return this.fail(lost);
+        const farthest = found?.[holders - 1];
+        if (farthest === undefined) return this.#end()?.(null);
+        // Of the others, only the places right before are watched, so that a deletion does not wake
+        // the whole queue.
+        const ahead = { key: farthest.key, end: holders === 1 ? null : key };
+        this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
+        blocked();
+      });
+    };
+    look();
+  }
+
+  /** Ends the wait with an error, and gives up the place. No effect if the wait has ended. */
+  fail(error: ErrorInfo): void {
+    const done = this.#end();
+    if (done === null) return;
+    const { key, createRevision, isNew } = this.#place;
+    const remove = { op: 'deleteRange', key, end: null, prevKv: false } as const;
+    // If this fails, the place ends with its lease.
+    if (isNew)
+      this.#backend.session.execute(conditional(remove, createRevision), () => done(error));
+    else done(error);
+  }
+
+  /** The client has gone. */
+  readonly cancel = (): void => this.fail({ code: 'DISCONNECTED', message: 'the client has gone' });
+
+  #end(): ((error: ErrorInfo | null) => void) | null {
+    const done = this.#done;
+    this.#done = null;
+    this.#watches?.stop();
+    return done;
+  }
+
+  /** @param then gets the keys of each range of the transaction */
+  #read(op: TxnOp, then: (keys: readonly (readonly KeyValue[])[], revision: number) => void): void {
+    this.#backend.replica.readKeys(op, 'linearizable', (outcome) => {
+      if (this.#done === null) return;
+      if (!outcome.ok) return this.fail(outcome.error);
+      const { result, revision } = outcome.value;
+      assert(result.kind === 'txn', 'a transaction has a result of its kind');
+      then(
+        result.results.map((each) => (each.kind === 'range' ? each.keys : [])),
+        revision,
+      );
+    });
+  }
+
+  /** Calls `then` once, when one of the keys is deleted from a revision on, or may have been. */
+  #onDeletion(keys: readonly KeyRange[], revision: number, then: () => void): void {
+    const seen = (): void => {
+      watches.stop();
+      then();
+    };
+    const listener = { mayReport: () => true, reported: seen, ended: seen };
+    const watches = this.#backend.replica.watches(listener);
+    this.#watches = watches;
+    const request = { revision, only: 'delete', previous: false } as const;
+    for (const [id, range] of keys.entries()) {
+      const error = watches.watch(id, { ...request, ...range });
+      if (error !== null) return this.fail(error);
+    }
+  }
+}

@@ -1,0 +1,539 @@
+/**
+ * One call of Batch: it begins the calls that its client sends, and returns all results of a turn
+ * in one message. It limits what a client can make this server hold: calls in progress, their
+ * requests, follows, watches and unread results. While results cannot be sent, no new call begins.
+ *
+ * Invariants: after the stream has ended, no result is kept for it. No read shows an older state
+ * than the client has seen before, here or at another server.
+ */
+
+import type { Account } from '../../base/client-memory.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { loginBytesMax } from '../../base/limits.js';
+import type { RequestMeter } from '../../base/meters.js';
+import { Queue } from '../../base/queue.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { GrpcFailure } from '../../grpc/grpc-status.js';
+import {
+  type Call,
+  type ClientPath,
+  isFull,
+  type MessageReceiver,
+  type UnaryMethod,
+} from '../../grpc/methods.js';
+import {
+  type Decoded,
+  decodeRequest,
+  encode,
+  type MessageType,
+  ProtobufError,
+  type Writable,
+} from '../../grpc/protobuf.js';
+import { addressesBeyondHost, errorBeyondHost } from '../../wire/client/remote-view.js';
+import type { Backend } from '../base/api.js';
+import { Pass } from '../base/authorizer.js';
+import type { ClientLimit } from '../base/client-limit.js';
+import type { RedirectedClient } from '../base/redirects.js';
+import { BatchedCall, type BatchedCallOwner, type CallKind, causeOf } from './batched-call.js';
+import { type BatchTraits, failure, malformed, queuedBytesMax, shortText } from './calls.js';
+import { SessionWrite } from './sessions.js';
+
+const overloaded: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'too many requests of this client are in progress: await some of them first',
+  retryAfterMillis: 20,
+};
+
+/** By then the client has been sent away. */
+const fullRetryMillis = 200;
+
+/** Methods that a full server still serves. Otherwise nobody could find out why it is full, or
+ * change that. */
+const forOperators: ReadonlySet<string> = new Set([
+  ...['Status', 'Members', 'Plan', 'Why', 'History', 'GetPolicy', 'SetPolicy'],
+  ...['Leave', 'TransferLeader', 'RemoveMember', 'Backup', 'ConsoleLink'],
+]);
+
+/** How long an operator's stream beyond the limit may be without a call, and how long a client
+ * that must log in may keep a stream without that, milliseconds. */
+const operatorMillisMax = 5000;
+const anonymousMillisMax = 10_000;
+
+/** The longest silence while the client waits for a result, and while it only follows or watches,
+ * milliseconds. A busy server must not seem dead. */
+const silenceMillisMax = { waiting: 200, following: 1000 };
+
+/** Most calls of Status and Members in a turn: each costs far more than its request. */
+const statusesPerTurnMax = 16;
+
+/** The weight of a read of many rows. A read of a single row has weight 1. */
+const rowsWeight = 8;
+
+/** While the requests in progress take this much memory, no further call begins. Twice what our own
+ * client has in flight, bytes. */
+const requestsBytesMax = 32 * 1024 * 1024;
+
+/** The most bytes of the requests of all follows and watches. It leaves 600 for each watch. */
+const longCallsBytesMax = 64 * 1024 * 1024;
+
+/** What a result takes besides its response, bytes. */
+const resultBytes = 64;
+
+/** The memory of a field or an item of a list, bytes. A view of bytes takes the most. */
+const valueBytes = 100;
+
+/** A method that a batch can carry. */
+export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
+
+/** What a batch works with. */
+export interface BatchDeps extends Backend {
+  readonly methods: ReadonlyMap<string, BatchMethod>;
+  readonly limits: Readonly<Record<CallKind, ClientLimit>>;
+  /** See `BatchOptions`. */
+  readonly readWeightMax: number;
+  /** Called once, when the stream has ended. */
+  readonly ended: (batch: Batch) => void;
+}
+
+type Result = Writable<v1.BatchResult>;
+
+/** Serves one stream. */
+export class Batch
+  implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, BatchedCallOwner
+{
+  readonly client: ClientPath;
+  pass: Pass;
+  clientId = '';
+  /** How many of each are open. */
+  readonly open: Record<CallKind, number> = { requests: 0, follows: 0, watches: 0 };
+  readonly userWatches = { size: 0 };
+  readonly #call: Call<v1.BatchResponse>;
+  readonly #deps: BatchDeps;
+  /** The cluster in the first message. */
+  readonly #clusterId: string | null;
+  /** The limit of clients, if this one is beyond it. */
+  readonly #clientsMax: number | null;
+  readonly #calls = new Map<number, BatchedCall>();
+  /** Calls that have not begun, and reads that wait for others to end. */
+  readonly #arrived = new Queue<v1.BatchCall>();
+  readonly #reads = new Queue<() => void>();
+  #readWeight = 0;
+  /** The memory of open requests: of those that end by themselves, and of all others. */
+  #requestsBytes = 0;
+  #longCallsBytes = 0;
+  #results: Result[] = [];
+  #resultsBytes = 0;
+  /** The message in the last result, and the further calls that get it. */
+  #last: { readonly message: object; readonly otherIds: number[] } | null = null;
+  #willFlush = false;
+  #sentAtMillis: number;
+  /** Calls were told to wait, because the client had not read. */
+  #wasFull = false;
+  /** A login or a write waits for its check. Later calls wait too. */
+  #isWaiting = false;
+  #isPumping = false;
+  #hasBegun = false;
+  #hasEnded = false;
+  #isClosed = false;
+  /** Beyond the limit of clients, and with a call that is not for operators. */
+  #isOneTooMany = false;
+  /** The key for tokens at the login, and why that has failed; null: there was no login. */
+  #login: { readonly tokenKey: unknown; readonly error: ErrorInfo | null } | null = null;
+  /** The last log entry whose effect the client may have seen, and the last one reported to it. */
+  #seenIndex = 0;
+  #reportedIndex = 0;
+  #statuses = 0;
+
+  /** @param clientsMax the limit of clients, if the server had reached it before this one */
+  constructor(call: Call<v1.BatchResponse>, deps: BatchDeps, clientsMax: number | null) {
+    this.client = { ...call.client, isRedirected: true };
+    this.pass = new Pass(deps.gate, 'quorate.v1', call);
+    this.#call = call;
+    this.#deps = deps;
+    this.#clientsMax = clientsMax;
+    this.#clusterId = deps.replica.clusterId;
+    this.#sentAtMillis = deps.clock.monotonicMillis();
+    call.onDrained(() => this.#drained());
+    this.#send({ hello: deps.replica.welcome() });
+  }
+
+  get hasReaders(): boolean {
+    return this.open.follows + this.open.watches > 0;
+  }
+
+  get account(): Account | undefined {
+    return this.#call.account;
+  }
+
+  get queuedBytes(): number {
+    return this.#isFull ? Number.POSITIVE_INFINITY : this.#call.queuedBytes;
+  }
+
+  message({ calls, seenIndex, login, clientId }: Decoded<v1.BatchRequest>): void {
+    this.#seenIndex = Math.max(this.#seenIndex, seenIndex);
+    // The copy lets go of a long text.
+    this.clientId ||= [...clientId.slice(0, 64)].join('');
+    if (login !== null) this.#logIn(login);
+    this.#hasBegun = true;
+    for (const call of calls) this.#arrived.push(call);
+    this.#pump();
+  }
+
+  /** The client sends nothing more. It still gets the results of its calls. */
+  ended(): void {
+    this.#hasEnded = true;
+    this.#flushLater();
+  }
+
+  cancelled(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    for (const call of [...this.#calls.values()]) call.cancel();
+    this.#results = [];
+    this.#arrived.drain();
+    this.#reads.drain();
+    this.#deps.ended(this);
+  }
+
+  /** Sends the client to other servers, with the reason. With `close`, also ends the stream. */
+  goAway(error: ErrorInfo, addresses: readonly string[], close: boolean): void {
+    if (this.#isClosed) return;
+    const reported = this.client.isOnThisHost ? addresses : addressesBeyondHost(addresses);
+    // Without another server, the client would only come back.
+    if (reported.length === 0 && !close) return;
+    this.#flush();
+    this.#send({ goAway: { error: this.#errorFor(error), addresses: reported } });
+    if (close) this.#close();
+  }
+
+  /** Ends the stream if its login is not valid any more. The client then tries it again. */
+  authChanged(): void {
+    if (this.#login === null) return;
+    const isSame = this.#login.tokenKey === this.#tokenKey && this.#login.error === null;
+    if (!isSame || this.pass.denial(() => []) !== null) this.#close();
+  }
+
+  /** Called regularly: sends keepalives, and ends a stream that only takes up space.
+   * @param ageMillis how long it has been open */
+  check(nowMillis: number, ageMillis: number): void {
+    const isAwaited = this.open.requests > 0 || this.#isWaiting || this.#call.isReceiving === true;
+    const limit = isAwaited ? silenceMillisMax.waiting : silenceMillisMax.following;
+    const isDue = nowMillis - this.#sentAtMillis >= limit && (isAwaited || this.hasReaders);
+    if (isDue && !this.#isFull) this.#send({});
+    const mustLogIn = this.client.needsLogin && !this.#isWaiting && ageMillis > anonymousMillisMax;
+    if (mustLogIn && this.pass.denial(() => []) !== null) return this.#close();
+    if (this.#clientsMax === null) return;
+    const isIdle = this.open.requests === 0 && ageMillis > operatorMillisMax;
+    if (!this.#isOneTooMany && !isIdle) return;
+    this.goAway(this.#fullness(), this.#deps.replica.otherAddresses(), true);
+  }
+
+  /** For BatchedCall. @returns the length of the response; null: there is no memory for it yet */
+  respond(call: BatchedCall, type: MessageType, message: object): number | null {
+    const { id } = call;
+    const last = this.#last;
+    if (last?.message === message) {
+      last.otherIds.push(id);
+      return this.#results.at(-1)?.response?.length ?? 0;
+    }
+    const otherIds: number[] = [];
+    const response = encode(type, message);
+    if (!call.admits(response.length)) return null;
+    this.#add({ id, response, otherIds }, { message, otherIds });
+    return response.length;
+  }
+
+  /** For BatchedCall. */
+  fail(id: number, error: ErrorInfo): void {
+    this.#add({ id, error: this.#errorFor(error) });
+  }
+
+  /** For BatchedCall. */
+  callEnded({ id, kind, weight, bytes }: BatchedCall): void {
+    this.#calls.delete(id);
+    this.#readWeight -= weight;
+    this.#release(kind, bytes, weight > 0);
+  }
+
+  #hold(kind: CallKind, bytes: number): void {
+    this.open[kind] += 1;
+    if (kind === 'requests') this.#requestsBytes += bytes;
+    else this.#longCallsBytes += bytes;
+  }
+
+  /** @param wasRead a read has ended, so the next one may begin */
+  #release(kind: CallKind, bytes: number, wasRead = false): void {
+    const wasAtLimit = this.#requestsBytes >= requestsBytesMax;
+    this.open[kind] -= 1;
+    if (kind === 'requests') this.#requestsBytes -= bytes;
+    else this.#longCallsBytes -= bytes;
+    if (wasRead || wasAtLimit) this.#pump();
+  }
+
+  get #tokenKey(): unknown {
+    return this.#deps.replica.auth?.state.tokenKey ?? null;
+  }
+
+  get #isFull(): boolean {
+    const mustWait = isFull(this.#call, queuedBytesMax);
+    this.#wasFull ||= mustWait;
+    return mustWait;
+  }
+
+  /** From now on the client has only the permissions of this login, also if it has the secret. */
+  #logIn(login: NonNullable<Decoded<v1.BatchRequest>['login']>): void {
+    // Otherwise what was opened before would belong to another user.
+    if (this.#hasBegun) throw failure({ code: 'BAD_REQUEST', message: 'a login must come first' });
+    const texts = login.$case === 'token' ? { token: login.value } : login.value;
+    for (const [field, text] of Object.entries(texts)) shortText(field, text, loginBytesMax);
+    const { gate, local, replica } = this.#deps;
+    const token = login.$case === 'token' ? login.value : undefined;
+    const pass = new Pass(gate, 'quorate.v1', { client: { ...this.client, isRoot: false }, token });
+    this.pass = pass;
+    const resume = this.#wait((error) => {
+      if (error !== null) this.goAway(error, replica.otherAddresses(), true);
+    });
+    local.catchUpIfLed(() => {
+      const tokenKey = this.#tokenKey;
+      const checked = (error: ErrorInfo | null): void => {
+        const isWrong = error?.code === 'UNAUTHENTICATED';
+        this.#login = { tokenKey, error: isWrong ? error : null };
+        // This reads a token while it is fresh.
+        pass.denial(() => []);
+        resume(isWrong ? null : error);
+      };
+      if (login.$case === 'token') checked(null);
+      else pass.logIn(login.value.name, login.value.password, checked);
+    });
+  }
+
+  /** Holds back all calls. @returns the function that ends this, after it has called `then` */
+  #wait(then: (error: ErrorInfo | null) => void): (error: ErrorInfo | null) => void {
+    this.#isWaiting = true;
+    return (error) => {
+      this.#deps.clock.afterTurn(() => {
+        this.#isWaiting = false;
+        if (!this.#isClosed) then(error);
+        this.#pump();
+      });
+    };
+  }
+
+  /** Begins all calls that may begin. */
+  #pump(): void {
+    // A call may end while it begins.
+    if (this.#isPumping) return;
+    this.#isPumping = true;
+    try {
+      while (!this.#isClosed && !this.#isFull) {
+        const read = this.#readWeight < this.#deps.readWeightMax ? this.#reads.shift() : undefined;
+        if (read !== undefined) read();
+        else if (this.#isWaiting || this.#arrived.length === 0) break;
+        else if (this.#requestsBytes >= requestsBytesMax) break;
+        else this.#begin(this.#arrived.shift() as v1.BatchCall);
+      }
+    } finally {
+      this.#isPumping = false;
+    }
+    if (this.#isClosed) return;
+    // The last thing that it has waited for may have no result, as a login has none.
+    if (this.#hasEnded) this.#flushLater();
+    this.#call.setPaused(this.#isWaiting || this.#arrived.length > 0);
+  }
+
+  #begin(item: v1.BatchCall): void {
+    const { id, method: name } = item;
+    // Calls to a server without a cluster were not meant for the one that it has joined since.
+    if (this.#deps.replica.clusterId !== this.#clusterId) return this.#close();
+    if (name === '') {
+      const call = this.#calls.get(id);
+      if (!item.cancel) return call?.grant(item.credit);
+      // The work for a request would go on, and no limit would count it any more.
+      return call?.kind === 'requests' ? undefined : call?.cancel();
+    }
+    const method = this.#deps.methods.get(name);
+    if (method === undefined || this.#calls.has(id)) {
+      const message = method ? `a call with id ${id} is open` : 'a batch has no such method';
+      return this.fail(id, { code: 'BAD_REQUEST', message });
+    }
+    const kind = kindOf(name, method);
+    const rejection = this.#login?.error ?? this.#overload(item, kind);
+    if (rejection !== null) return this.fail(id, rejection);
+    try {
+      if (item.session > 0) this.#write(item, method);
+      else this.#serve(item, method, kind);
+    } catch (error) {
+      this.fail(id, errorOfRequest(error));
+    }
+  }
+
+  /** Why a call cannot begin now; null: it can. */
+  #overload({ method: name, request }: v1.BatchCall, kind: CallKind): ErrorInfo | null {
+    if (this.#clientsMax !== null && !forOperators.has(name)) {
+      this.#isOneTooMany = true;
+      return this.#fullness();
+    }
+    // Answered even when overloaded, so that people can find out why.
+    if (name === 'Status' || name === 'Members') {
+      return ++this.#statuses > statusesPerTurnMax ? overloaded : null;
+    }
+    if (kind !== 'requests' && this.#longCallsBytes + request.length > longCallsBytesMax) {
+      const message = 'the keys and names of the open calls of this client are too long: end one';
+      return { code: 'OVERLOADED', message, expected: this.open[kind] };
+    }
+    const limit = this.#deps.limits[kind];
+    if (limit.admits(this.open[kind])) return null;
+    if (kind === 'requests') return overloaded;
+    const { most } = limit;
+    // `expected`, not `retryAfterMillis`: there is no room until the client ends one itself.
+    const message = `this client already has ${most} open ${kind}, which is the limit: end one`;
+    return { code: 'OVERLOADED', message, expected: most };
+  }
+
+  #serve(item: v1.BatchCall, method: BatchMethod, kind: CallKind): void {
+    // A long call must not keep the whole message in which it came.
+    const bytes = kind === 'requests' ? item.request : new Uint8Array(item.request);
+    const request = decodeRequest(method.request, bytes) as never;
+    const { id, credit } = item;
+    const held = bytes.length + (kind === 'requests' ? decodedBytes(request) : 0);
+    const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
+    this.#calls.set(id, call);
+    this.#hold(kind, held);
+    const handle = (error: ErrorInfo | null = null): void => {
+      if (call.isOver) return;
+      try {
+        if (error !== null) throw failure(error);
+        method.handle(request, call);
+      } catch (thrown) {
+        if (!(thrown instanceof GrpcFailure)) throw thrown;
+        call.fail(thrown.error);
+      }
+    };
+    const { reads } = method;
+    if (reads === undefined) return handle();
+    call.repeat = handle;
+    this.#reads.push(() => {
+      if (call.isOver) return;
+      const { replica } = this.#deps;
+      call.weight = reads(request) ? 1 : rowsWeight;
+      this.#readWeight += call.weight;
+      // A linearizable read includes all earlier commits, and so everything seen before.
+      const { stale, maxStalenessMillis } = request as Partial<v1.GetRequest>;
+      const mayBeOlder = stale === true || maxStalenessMillis != null;
+      if (!mayBeOlder || this.#seenIndex <= replica.appliedIndex) handle();
+      else replica.whenApplied(this.#seenIndex, handle);
+    });
+  }
+
+  #write(item: v1.BatchCall, method: BatchMethod): void {
+    const write = new SessionWrite(this.#deps, this.pass, item, method);
+    const execute = (error: ErrorInfo | null): void => {
+      const begun = method.meter.begin();
+      const held = item.request.length + decodedBytes(write.request ?? {});
+      this.#hold('requests', held);
+      write.execute(error, (result) => {
+        const { response, isApplied, isSkipped, index } = result;
+        method.meter.end(begun, result.error?.code ?? null);
+        this.#seenIndex = Math.max(this.#seenIndex, index);
+        const failed = result.error && this.#errorFor(result.error);
+        this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });
+        this.#release('requests', held);
+      });
+    };
+    if (write.mayBegin()) execute(null);
+    else this.#deps.gate.catchUp(this.#wait(execute));
+  }
+
+  #fullness(): ErrorInfo {
+    const message =
+      `this server is full: it has ${this.#clientsMax} clients, which is its limit; use ` +
+      `another server, or end some clients`;
+    return { code: 'OVERLOADED', message, retryAfterMillis: fullRetryMillis };
+  }
+
+  #errorFor(error: ErrorInfo): ErrorInfo {
+    return this.client.isOnThisHost ? error : errorBeyondHost(error);
+  }
+
+  /** Queues a result. All results of a turn are sent together, unless they are many. */
+  #add(result: Result, shared: { message: object; otherIds: number[] } | null = null): void {
+    if (this.#isClosed) return;
+    this.#results.push(result);
+    this.#last = shared;
+    this.#resultsBytes += resultBytes + (result.response?.length ?? 0);
+    if (this.#resultsBytes >= queuedBytesMax) this.#flush();
+    this.#flushLater();
+  }
+
+  #flushLater(): void {
+    if (this.#willFlush) return;
+    this.#willFlush = true;
+    this.#deps.clock.afterTurn(() => {
+      this.#willFlush = false;
+      this.#statuses = 0;
+      this.#flush();
+      const isIdle = this.open.requests + this.#arrived.length === 0 && !this.#isWaiting;
+      if (this.#hasEnded && isIdle && !this.hasReaders) this.#close();
+    });
+  }
+
+  /** Also reports how new the state is that the client is about to see. The client passes this on
+   * when it moves to another server. */
+  #flush(): void {
+    const results = this.#results;
+    if (this.#isClosed || results.length === 0) return;
+    this.#results = [];
+    this.#resultsBytes = 0;
+    this.#last = null;
+    this.#seenIndex = Math.max(this.#seenIndex, this.#deps.replica.appliedIndex);
+    const shownIndex = this.#seenIndex === this.#reportedIndex ? 0 : this.#seenIndex;
+    this.#reportedIndex = this.#seenIndex;
+    this.#send({ results, shownIndex });
+  }
+
+  #send(message: Writable<v1.BatchResponse>): void {
+    this.#sentAtMillis = this.#deps.clock.monotonicMillis();
+    this.#call.send(message);
+  }
+
+  #drained(): void {
+    if (!this.#wasFull || this.#isFull) return;
+    this.#wasFull = false;
+    this.#pump();
+    for (const call of [...this.#calls.values()]) call.drained();
+  }
+
+  /** Sends what is queued, and ends the stream. */
+  #close(): void {
+    this.#flush();
+    this.#call.end();
+    this.cancelled();
+  }
+}
+
+function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
+  if (name === 'Watch' || name === 'AwaitTurn' || name === 'Observe') return 'watches';
+  return sendsMany || waits ? 'follows' : 'requests';
+}
+
+/** Estimates the memory of a decoded request. Two bytes on the network can become several
+ * hundred. */
+function decodedBytes(request: object): number {
+  const open = [request];
+  let values = 0;
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    for (const value of Object.values(next)) {
+      values += 1;
+      if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value))
+        open.push(value);
+    }
+  }
+  return values * valueBytes;
+}
+
+/** The error for a request that could not be read or is wrong. Throws all other exceptions. */
+function errorOfRequest(error: unknown): ErrorInfo {
+  if (error instanceof GrpcFailure) return causeOf(error.error);
+  if (!(error instanceof ProtobufError)) throw error;
+  return causeOf(malformed(error.message));
+}

@@ -1,0 +1,176 @@
+/**
+ * A call within a batch. Its method sees no difference from a call of its own.
+ *
+ * Invariant: its batch is told once that it has ended, and gets no result afterwards.
+ */
+
+import { assert } from '../../base/assert.js';
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Begun, RequestMeter } from '../../base/meters.js';
+import type { GrpcError } from '../../grpc/grpc-status.js';
+import type { Call, ClientPath } from '../../grpc/methods.js';
+import type { MessageType } from '../../grpc/protobuf.js';
+import { ReplyRoom } from '../../grpc/reply-room.js';
+import type { Pass } from '../base/authorizer.js';
+import type { CallInBatch } from '../base/guarded-calls.js';
+import type { OpenWatches } from '../base/user-limits.js';
+
+/** What a call counts as, for the limits of a client. */
+export type CallKind = 'requests' | 'follows' | 'watches';
+
+/** What a call needs of its batch. */
+export interface BatchedCallOwner {
+  readonly client: ClientPath;
+  readonly pass: Pass;
+  readonly queuedBytes: number;
+  /** Its calls that count for the limit of watches of its user. */
+  readonly userWatches: { size: number };
+  readonly account: Account | undefined;
+  respond(call: BatchedCall, type: MessageType, message: object): number | null;
+  fail(id: number, error: ErrorInfo): void;
+  callEnded(call: BatchedCall): void;
+}
+
+interface BatchedCallInit {
+  readonly id: number;
+  readonly kind: CallKind;
+  /** See `BatchCall.credit` in quorate.proto. */
+  readonly credit: number;
+  /** The memory of its request. */
+  readonly bytes: number;
+  readonly method: { readonly response: MessageType; readonly meter: RequestMeter };
+}
+
+const nothing = (): void => undefined;
+
+/** An error of the service as it was before gRPC's status was chosen for it. */
+export function causeOf({ cause, message }: GrpcError): ErrorInfo {
+  return cause ?? { code: 'BAD_REQUEST', message };
+}
+
+/** One call. */
+export class BatchedCall implements Call<object>, CallInBatch {
+  readonly id: number;
+  readonly kind: CallKind;
+  readonly bytes: number;
+  readonly token = undefined;
+  isOver = false;
+  /** Its share of the reads that may run at once. */
+  weight = 0;
+  /** Tells the method that it may send again. */
+  drained: () => void = nothing;
+  /** Of a read: see `ReplyRoom`. */
+  repeat: (() => void) | null = null;
+  #room: ReplyRoom | null = null;
+  readonly #batch: BatchedCallOwner;
+  readonly #method: BatchedCallInit['method'];
+  /** Null: it is not counted, because its duration says nothing. */
+  readonly #begun: Begun | null;
+  #credit: number;
+  #isWatch = false;
+  #left: () => void = nothing;
+
+  constructor(batch: BatchedCallOwner, { id, kind, credit, bytes, method }: BatchedCallInit) {
+    this.id = id;
+    this.kind = kind;
+    this.bytes = bytes;
+    this.#batch = batch;
+    this.#credit = credit;
+    this.#method = method;
+    this.#begun = kind === 'requests' ? method.meter.begin() : null;
+  }
+
+  get client(): ClientPath {
+    return this.#batch.client;
+  }
+
+  /** All calls of a batch have its login. */
+  get pass(): Pass {
+    return this.#batch.pass;
+  }
+
+  get queuedBytes(): number {
+    return this.#credit > 0 ? this.#batch.queuedBytes : Number.POSITIVE_INFINITY;
+  }
+
+  countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null {
+    const error = check(this.#batch.userWatches);
+    this.#isWatch = error === null;
+    if (this.#isWatch) this.#batch.userWatches.size += 1;
+    return error;
+  }
+
+  /** The client accepts this many more bytes. */
+  grant(bytes: number): void {
+    this.#credit += bytes;
+    this.drained();
+  }
+
+  /** The client, or its stream, has ended the call. */
+  cancel(): void {
+    if (this.#finish('DISCONNECTED')) this.#left();
+  }
+
+  onDrained(then: () => void): void {
+    this.drained = then;
+  }
+
+  onCancelled(then: () => void): void {
+    this.#left = then;
+  }
+
+  wrote(): void {
+    this.repeat = null;
+  }
+
+  /** Whether a response of this length may be sent now. If not, the read is repeated later. */
+  admits(bytes: number): boolean {
+    const { account } = this.#batch;
+    if (this.repeat === null || account === undefined || bytes <= smallMessageBytes) return true;
+    this.#room ??= new ReplyRoom(account, (error) => this.fail(error));
+    this.#room.repeat = this.repeat;
+    return this.#room.admits(bytes);
+  }
+
+  send(message: object): void {
+    if (!this.isOver)
+      this.#credit -= this.#batch.respond(this, this.#method.response, message) ?? 0;
+  }
+
+  reply(message: object): void {
+    if (this.isOver || this.#batch.respond(this, this.#method.response, message) === null) return;
+    this.#finish(null);
+  }
+
+  fail(error: GrpcError): void {
+    if (this.isOver) return;
+    const cause = causeOf(error);
+    this.#batch.fail(this.id, cause);
+    this.#finish(cause.code);
+  }
+
+  /** No method of the service ends without a response or an error, or replies in parts. */
+  readonly end = unused;
+  readonly encodePart = unused;
+  readonly beginReply = unused;
+  readonly sendPart = unused;
+
+  /** It has only one request. */
+  setPaused(): void {}
+
+  #finish(code: string | null): boolean {
+    if (this.isOver) return false;
+    this.isOver = true;
+    if (this.#isWatch) this.#batch.userWatches.size -= 1;
+    this.#room?.close();
+    if (this.#begun !== null) this.#method.meter.end(this.#begun, code);
+    this.#batch.callEnded(this);
+    return true;
+  }
+}
+
+/** Stands for a member of `Call` that no method of the service uses with such a call. */
+export function unused(): never {
+  assert(false, 'the method does not use this member of its call');
+}

@@ -1,0 +1,171 @@
+/**
+ * All calls of Batch at one replica: their limits, and the one timer that checks them.
+ */
+
+import type { Timer } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { Meters } from '../../base/meters.js';
+import type { Usage } from '../../base/usage.js';
+import type { BatchResponse } from '../../generated/quorate/v1/quorate.js';
+import type { Call, Service } from '../../grpc/methods.js';
+import type { Backend } from '../base/api.js';
+import { ClientLimit } from '../base/client-limit.js';
+import { Redirects } from '../base/redirects.js';
+import { Batch, type BatchDeps, type BatchMethod } from './batch.js';
+import { grpcError } from './calls.js';
+
+/** The limits for the clients of batches. */
+export interface BatchOptions {
+  /** Streams. A few more are let in, and serve only operators. @default 10000 */
+  readonly clientsMax?: number;
+  /** How many more. @default 32 */
+  readonly operatorsMax?: number;
+  /** Calls of one stream without a result; further ones get OVERLOADED. @default 8192 */
+  readonly inflightRequestsMax?: number;
+  /** Reads of one stream that the replica works on at once, by weight: a read of one key or of the
+   * state of a stream weighs 1, all others 8. Further reads wait in order. @default 64 */
+  readonly readWeightMax?: number;
+  /** Follows and other waiting calls of one stream. A server checks each followed stream whenever
+   * it has applied an entry. @default 1000 */
+  readonly followsMax?: number;
+  /** Watches of one stream. @default 100000 */
+  readonly watchesMax?: number;
+  /** How long this server may have no leader before it sends its clients away, milliseconds.
+   * @default 900 */
+  readonly leaderlessMillisMax?: number;
+}
+
+/** Every default. */
+export const batchDefaults: Required<BatchOptions> = {
+  clientsMax: 10_000,
+  operatorsMax: 32,
+  // Well above what our own client has in flight: 1,024 commands, with repeated copies.
+  inflightRequestsMax: 8192,
+  readWeightMax: 64,
+  followsMax: 1000,
+  watchesMax: 100_000,
+  leaderlessMillisMax: 900,
+};
+
+/** How often the streams are checked, milliseconds. */
+const checkMillis = 100;
+
+const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
+
+const needsProof: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message:
+    'authentication is off: use the secret (--secret-file) without TLS options, or a client certificate',
+};
+
+const tooMany: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'this server has too many clients: use another server, or end some clients',
+};
+
+/** What the batches work with, besides their backend. */
+export interface BatchesDeps {
+  readonly log: Log;
+  /** @default nobody reads the counts */
+  readonly meters?: Meters | undefined;
+}
+
+/** Serves the streams of one replica. */
+export class Batches {
+  readonly #settings: Required<BatchOptions>;
+  readonly #deps: BatchDeps & BatchesDeps;
+  readonly #methods = new Map<string, BatchMethod>();
+  readonly #redirects: Redirects;
+  readonly #stopChecks: () => void;
+  /** With when each came, monotonic milliseconds. */
+  readonly #open = new Map<Batch, number>();
+  #timer: Timer | null = null;
+  #rejected = 0;
+
+  constructor(backend: Backend, options: BatchOptions, deps: BatchesDeps) {
+    const settings = { ...batchDefaults, ...options };
+    this.#settings = settings;
+    this.#deps = {
+      ...backend,
+      ...deps,
+      methods: this.#methods,
+      readWeightMax: settings.readWeightMax,
+      limits: {
+        requests: new ClientLimit('client-requests', settings.inflightRequestsMax),
+        follows: new ClientLimit('client-follows', settings.followsMax),
+        watches: new ClientLimit('client-watches', settings.watchesMax),
+      },
+      ended: (batch) => this.#open.delete(batch),
+    };
+    const { replica, clock } = backend;
+    const { leaderlessMillisMax } = settings;
+    this.#redirects = new Redirects({ replica, clock, log: deps.log, leaderlessMillisMax });
+    // Before those of the calls in a batch, which would fail for good.
+    this.#stopChecks = replica.onAuthChanged(() => {
+      for (const batch of [...this.#open.keys()]) batch.authChanged();
+    });
+  }
+
+  /** Lets batches carry the methods with one request. */
+  carry(service: Service): void {
+    const meterOf = (this.#deps.meters ?? new Meters(this.#deps.clock)).protocol('batch');
+    for (const [name, method] of Object.entries(service)) {
+      if (!('handle' in method)) continue;
+      this.#methods.set(name, {
+        ...method,
+        // A method has metrics only after its first call.
+        get meter() {
+          return meterOf(name);
+        },
+      });
+    }
+  }
+
+  /** Serves a stream until it ends. */
+  open(call: Call<BatchResponse>): Batch {
+    const { clientsMax, operatorsMax } = this.#settings;
+    const { size } = this.#open;
+    if (call.client.needsLogin && !this.#deps.gate.mayHaveUsers) call.fail(grpcError(needsProof));
+    else if (size >= clientsMax + operatorsMax) {
+      this.#deps.log.warn({ streams: size }, 'client rejected: too many client connections');
+      this.#rejected += 1;
+      call.fail(grpcError(tooMany));
+    }
+    const batch = new Batch(call, this.#deps, size >= clientsMax ? clientsMax : null);
+    if (call.isOver) return batch;
+    this.#open.set(batch, this.#deps.clock.monotonicMillis());
+    if (this.#timer === null) this.#checkLater();
+    return batch;
+  }
+
+  usages(): readonly Usage[] {
+    const all = [...this.#open.keys()];
+    const [used, limit] = [all.length, this.#settings.clientsMax];
+    return [
+      { name: 'client-streams', unit: 'items', used, limit, overflows: this.#rejected },
+      ...(['requests', 'follows', 'watches'] as const).map((kind) =>
+        this.#deps.limits[kind].usage(all.map(({ open }) => open[kind])),
+      ),
+    ];
+  }
+
+  /** Sends all clients to other servers. */
+  leave(): void {
+    const addresses = this.#deps.replica.otherAddresses();
+    this.#stopChecks();
+    this.#timer?.cancel();
+    for (const batch of [...this.#open.keys()]) batch.goAway(stopping, addresses, true);
+  }
+
+  #checkLater(): void {
+    const { clock } = this.#deps;
+    this.#timer = clock.after(checkMillis, () => {
+      this.#timer = null;
+      const nowMillis = clock.monotonicMillis();
+      for (const [batch, cameAt] of this.#open) batch.check(nowMillis, nowMillis - cameAt);
+      this.#redirects.check(this.#open);
+      if (this.#open.size > 0) this.#checkLater();
+    });
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * The methods about consumer groups. A consumer is a lease, which holds the records that it has
+ * received. Source: docs/adr/0065-queue-deliveries.md.
+ */
+
+import type { Timer } from '../../base/clock.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Call } from '../../grpc/methods.js';
+import { type Order, toConsume } from '../../machine/commands/built-commands.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import type { Consume, GroupState } from '../../machine/commands/group-commands.js';
+import type { StreamRecord } from '../../wire/client/client-messages.js';
+import { type Backend, replyOf } from '../base/api.js';
+import { checkWhileWaiting, sessionOf } from '../base/guarded-calls.js';
+import {
+  consistencyOf,
+  expect,
+  grpcError,
+  type Methods,
+  manyRows,
+  orFail,
+  shortText,
+  whileServing,
+  writing,
+} from './calls.js';
+import { consumerOf } from './operations.js';
+import { streamOf, toReadStream } from './stream-methods.js';
+
+/** No more records are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
+const answerBytesMax = 1024 * 1024;
+
+/** The methods by their names. */
+export function groupMethods(backend: Backend) {
+  const { replica } = backend;
+  return {
+    receive: {
+      rule: toConsume,
+      waits: true,
+      handle: (request, call) => new Reception(backend, request, call).begin(),
+    },
+
+    acknowledge: writing({
+      order: (request) => consume(request, { acknowledged: request.seqs }),
+      response: (reply) => expect(reply, 'delivered'),
+    }),
+
+    retry: writing({
+      order: ({ seqs, delayMillis, ...consumer }) =>
+        consume(consumer, { retries: seqs.map((seq) => ({ seq, delayMillis })) }),
+      response: (reply) => expect(reply, 'delivered'),
+    }),
+
+    consume: writing({
+      order: (request) => ({ op: 'consume', ...request, lease: consumerOf(request.lease) }),
+      response: (reply) => expect(reply, 'delivered'),
+    }),
+
+    awaitGroup: {
+      rule: toConsume,
+      waits: true,
+      isWatch: true,
+      handle: (request, call) => {
+        const group = {
+          stream: shortText('stream', request.stream),
+          group: shortText('group', request.group),
+        };
+        const cancel = replica.onDeliverable(group, () => call.reply({}));
+        if (!call.isOver) whileServing(backend, call, cancel);
+      },
+    },
+
+    listGroups: {
+      rule: toReadStream,
+      reads: manyRows,
+      handle: (request, call) => {
+        const answer = orFail(call, (groups: readonly GroupState[]) => call.reply({ groups }));
+        replica.groups(streamOf(request), consistencyOf(request), answer);
+      },
+    },
+
+    deleteGroup: writing({
+      order: (request) => ({ op: 'deleteGroup', ...request }),
+      response: (reply) => expect(reply, 'groupDeleted'),
+    }),
+  } satisfies Partial<Methods>;
+}
+
+function consume(
+  { stream, group, lease }: Pick<v1.ConsumeRequest, 'stream' | 'group' | 'lease'>,
+  what: Partial<Omit<Consume, 'op' | 'tag'>>,
+): Order {
+  const nothing = { acknowledged: [], returned: [], retries: [], trims: false, limit: 0 };
+  const consumer = { stream, group, lease: consumerOf(lease) };
+  return { op: 'consume', ...consumer, createAt: null, ...nothing, ...what };
+}
+
+/** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back. */
+class Reception {
+  readonly #backend: Backend;
+  readonly #request: v1.ReceiveRequest;
+  readonly #call: Call<v1.ReceiveResponse>;
+  readonly #deadline: number;
+  readonly #records: StreamRecord[] = [];
+  #bytes = 0;
+  #timer: Timer | null = null;
+  #cancelWait: () => void = () => undefined;
+
+  constructor(backend: Backend, request: v1.ReceiveRequest, call: Call<v1.ReceiveResponse>) {
+    this.#backend = backend;
+    this.#request = request;
+    this.#call = call;
+    this.#deadline = backend.clock.monotonicMillis() + request.waitMillis;
+  }
+
+  begin(): void {
+    if (this.#request.waitMillis > 0) whileServing(this.#backend, this.#call, this.#stopWaiting);
+    this.#ask(this.#request.fromSeq);
+  }
+
+  /** @param createAt null after a wait: a group that was deleted meanwhile must not come back */
+  #ask(createAt: number | null): void {
+    const { replica } = this.#backend;
+    const { limit } = this.#request;
+    const delivered = orFail(this.#call, (reply: Reply) => {
+      const { seqs, deliveries, index } = replyOf(reply, 'delivered');
+      if (seqs.length === 0) return this.#wait();
+      replica.whenApplied(index, (error) => {
+        if (error !== null) this.#call.fail(grpcError(error));
+        this.#read(seqs, deliveries, index);
+      });
+    });
+    sessionOf(this.#call).execute(
+      consume(this.#request, { createAt, limit: limit || 1 }),
+      delivered,
+    );
+  }
+
+  #wait(): void {
+    const { clock, replica } = this.#backend;
+    const leftMillis = this.#deadline - clock.monotonicMillis();
+    if (leftMillis <= 0 || this.#call.isOver) return this.#call.reply({});
+    this.#timer = clock.after(leftMillis, () => {
+      this.#stopWaiting();
+      this.#call.reply({});
+    });
+    this.#cancelWait = replica.onDeliverable(this.#request, () => {
+      this.#timer?.cancel();
+      // This is called while entries are applied.
+      clock.afterTurn(() => this.#call.isOver || this.#ask(null));
+    });
+    checkWhileWaiting(this.#call);
+  }
+
+  readonly #stopWaiting = (): void => {
+    this.#timer?.cancel();
+    this.#cancelWait();
+  };
+
+  /** Reads the delivered records, one run of consecutive ones at a time. */
+  #read(seqs: readonly number[], deliveries: number, existedAt: number): void {
+    const rest = seqs.slice(this.#records.length);
+    const [seq] = rest;
+    if (seq === undefined || this.#bytes >= answerBytesMax || this.#call.isOver) {
+      return this.#answer(seqs, deliveries);
+    }
+    const limit = rest.findLastIndex((each, at) => each === seq + at) + 1;
+    const range = { from: { seq }, backwards: false, limit, bytesMax: answerBytesMax, existedAt };
+    this.#backend.replica.readRecords(this.#request.stream, range, 'stale', (outcome) => {
+      if (!outcome.ok && outcome.error.code !== 'TRIMMED')
+        this.#call.fail(grpcError(outcome.error));
+      if (!outcome.ok || outcome.value.records.length === 0) return this.#answer(seqs, deliveries);
+      for (const record of outcome.value.records) {
+        this.#records.push(record);
+        this.#bytes += record.data.length;
+      }
+      // Reads from memory answer within the call, and there may be a thousand runs.
+      this.#backend.clock.afterTurn(() => this.#read(seqs, deliveries, existedAt));
+    });
+  }
+
+  #answer(seqs: readonly number[], deliveries: number): void {
+    const returned = seqs.slice(this.#call.isOver ? 0 : this.#records.length);
+    // If this fails, the records are free when the lease ends.
+    if (returned.length > 0) {
+      this.#backend.session.execute(consume(this.#request, { returned }), () => undefined);
+    }
+    this.#call.reply({ records: this.#records, deliveries });
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * The methods that read and write keys.
+ */
+
+import { assert } from '../../base/assert.js';
+import { QuorateError } from '../../base/errors.js';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../grpc/protobuf.js';
+import { toRead } from '../../machine/commands/auth-commands.js';
+import {
+  conditional,
+  fenced,
+  fenceLost,
+  keyAfter,
+  needOf,
+  resultOf,
+} from '../../machine/commands/built-commands.js';
+import { compareBytes } from '../../machine/commands/byte-order.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import {
+  type AddResult,
+  type DeleteRangeResult,
+  isReadOnly,
+  type PutResult,
+  type RangeOp,
+  sequentialKey,
+  type TxnResult,
+} from '../../machine/commands/key-commands.js';
+import type { KeysRead } from '../../replica/api.js';
+import type { Backend } from '../base/api.js';
+import {
+  badRequest,
+  claimOf,
+  consistencyOf,
+  expect,
+  failure,
+  idempotent,
+  type Methods,
+  manyRows,
+  orFail,
+  otherWrite,
+  replyWith,
+  writing,
+} from './calls.js';
+import { keyValueOf, type Operations, rangeOf, txnResponse } from './operations.js';
+
+/** The default size of a response with several keys. gRPC's clients accept 4 MiB by default. */
+const pageBytesDefault = 1024 * 1024;
+
+/** The methods by their names. */
+export function keyMethods(backend: Backend, operations: Operations) {
+  return {
+    get: {
+      rule: (request) => [toRead(rangeOf(request))],
+      reads: ({ prefix, end }) => !prefix && end === null,
+      handle: (request, call) => {
+        const answer = orFail(call, ({ revision: currentRevision, result }: KeysRead) => {
+          assert(result.kind === 'range', 'a range has a result of its kind');
+          const { keys, more, count } = result;
+          const revision = request.revision || currentRevision;
+          call.reply({ keys: keys.map(keyValueOf), more, count, revision, currentRevision });
+        });
+        const op = pageOf(operations.get(request), request);
+        backend.replica.readKeys(op, consistencyOf(request), answer);
+      },
+    },
+
+    put: writing({
+      order: (request) => {
+        const op = conditional(operations.put(request), request.expectModRevision);
+        const call = request.sequential ? 'putSequential' : 'put';
+        return idempotent(fenced(op, claimOf(request.fence)), request, call, request.key);
+      },
+      response: (reply, request) => {
+        const { createRevision, version, prevKv } = written<PutResult>(reply, 'put');
+        const { revision, index, term } = reply as Reply & { readonly revision: number };
+        const key = request.sequential ? sequentialKey(request.key, revision) : undefined;
+        const previous = prevKv && keyValueOf(prevKv);
+        return { revision, createRevision, version, prevKv: previous, index, term, key };
+      },
+    }),
+
+    add: writing({
+      order: (request) => {
+        const op = fenced(operations.add(request), claimOf(request.fence));
+        return idempotent(op, request, 'add', request.key);
+      },
+      response: (reply) => written<AddResult>(reply, 'added'),
+    }),
+
+    delete: writing({
+      order: (request) => {
+        const op = operations.delete(request);
+        if (op.end !== null && request.expectModRevision !== null) {
+          throw badRequest('an expected mod revision is for a single key: use a transaction');
+        }
+        return fenced(conditional(op, request.expectModRevision), claimOf(request.fence));
+      },
+      response: (reply) => {
+        const { count, prevKvs } = written<DeleteRangeResult>(reply, 'deleted');
+        return { ...reply, count, prevKvs: prevKvs.map(keyValueOf) };
+      },
+    }),
+
+    txn: txnMethod(backend, operations),
+
+    compact: writing({
+      order: ({ revision }) => ({ op: 'compactKeys', revision }),
+      response: (reply) => expect(reply, 'compacted'),
+    }),
+
+    skipRevisions: writing({
+      order: ({ revision }) => ({ op: 'skipRevisions', revision }),
+      response: (reply) => expect(reply, 'compacted'),
+    }),
+  } satisfies Partial<Methods>;
+}
+
+/** A transaction that changes nothing needs no log entry. */
+function txnMethod({ replica }: Backend, operations: Operations): Methods['txn'] {
+  const opOf = (request: Decoded<v1.TxnRequest>) =>
+    fenced(operations.txn(request), claimOf(request.fence));
+  const asWrite: Methods['txn'] = writing({
+    order: (request) => idempotent(opOf(request), request, 'txn', ''),
+    response: (reply, request) => {
+      const result = expect(reply, 'txn');
+      return { ...withoutFence(result, request), revision: result.revision, index: result.index };
+    },
+  });
+  return {
+    ...asWrite,
+    rule: (request) => needOf(opOf(request)),
+    reads: manyRows,
+    handle: (request, call) => {
+      const op = opOf(request);
+      if (!isReadOnly(op)) return asWrite.handle(request, call);
+      const answer = orFail(call, ({ result, revision }: KeysRead) => {
+        assert(result.kind === 'txn', 'a transaction has a result of its kind');
+        replyWith(call, () => ({ ...withoutFence(result, request), revision }));
+      });
+      replica.readKeys(op, consistencyOf(request), answer);
+    },
+  };
+}
+
+/** A fence is a transaction around that of the client. @throws GrpcFailure if it did not hold */
+function withoutFence(result: TxnResult, { fence }: v1.TxnRequest): Writable<v1.TxnResponse> {
+  if (fence === null) return txnResponse(result);
+  if (!result.succeeded) throw failure(fenceLost().info);
+  const [inner] = result.results;
+  if (inner?.kind !== 'txn') throw otherWrite();
+  return txnResponse(inner);
+}
+
+/** The result of a write. @throws GrpcFailure if a condition or a fence did not hold */
+function written<Result extends PutResult | AddResult | DeleteRangeResult>(
+  reply: Reply,
+  kind: Result['kind'],
+): Result {
+  const result = resultOf<Result>(reply, kind);
+  if (result === null) throw otherWrite();
+  if (result instanceof QuorateError) throw failure(result.info);
+  return result;
+}
+
+/** The part of a range that a request asks for. @throws GrpcFailure */
+function pageOf(op: RangeOp, { after, bytesMax, singlePage }: v1.GetRequest): RangeOp {
+  if (op.end === null && after.length === 0) return op;
+  const isNext = after.length > 0 && op.revision > 0;
+  const local = { keysMax: keysAnsweredMax, bytesMax: bytesMax || pageBytesDefault, changes: 0 };
+  return {
+    ...(after.length === 0 ? op : rangeAfter(op, after)),
+    ...((isNext || !singlePage) && { page: isNext ? 'next' : 'first' }),
+    ...(local.bytesMax < keyAnswerBytesMax && { local: { ...local, needsHold: true } }),
+  };
+}
+
+/** The keys of a range that come after a key in its order. @throws GrpcFailure */
+function rangeAfter(op: RangeOp, after: Uint8Array): RangeOp {
+  const { end } = op;
+  const isBelowEnd = end !== null && (end.length === 0 || compareBytes(after, end) < 0);
+  if (!isBelowEnd || compareBytes(after, op.key) < 0) {
+    throw badRequest('after must begin with the prefix, or lie between key and end');
+  }
+  if (op.sortBy !== 'key') throw badRequest('only keys that are sorted by key have further pages');
+  if (op.descending) return { ...op, end: after };
+  const key = keyAfter(after);
+  return key === null ? { ...op, key: after, end: after } : { ...op, key };
+}

@@ -1,0 +1,360 @@
+/**
+ * The methods about locks, semaphores and elections. Each name has a queue of sequential keys, one
+ * for each lease that has asked. With n holders, the first n keys hold the name. The number of a
+ * key is its holder's fencing token. The keys of a semaphore have `of-n/` before their number.
+ *
+ * Invariant: a key is only created while the name has no keys for another n, so all clients in a
+ * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0032-locks.md.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { Timer } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
+import { lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
+import { isOneLine } from '../../base/one-line.js';
+import { utf8Bytes, utf8Length } from '../../base/utf8.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { type Call, isFull } from '../../grpc/methods.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
+import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
+import { compareBytes } from '../../machine/commands/byte-order.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import {
+  type Compare,
+  type KeyOp,
+  type KeyRange,
+  type KeyResult,
+  type KeyValue,
+  sequentialKey,
+  type TxnOp,
+} from '../../machine/commands/key-commands.js';
+import type { ClientWatches, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
+import { type Backend, replyOf } from '../base/api.js';
+import { checkWhileWaiting, sessionOf } from '../base/guarded-calls.js';
+import { type LockQueue, LockTurn, type Place } from '../base/lock-turn.js';
+import {
+  badRequest,
+  claimOf,
+  expect,
+  failure,
+  grpcError,
+  type Methods,
+  oneRow,
+  orFail,
+  queuedBytesMax,
+  whileServing,
+  writing,
+} from './calls.js';
+import { keyValueOf } from './operations.js';
+
+type Kind = 'lock' | 'election';
+
+const locked: ErrorInfo = { code: 'LOCKED', message: 'another client holds the lock' };
+
+/** The methods by their names. */
+export function lockMethods(backend: Backend) {
+  const toSeeLeader = (request: v1.LeaderRequest): Need => [toRead(observedKeys(request))];
+  return {
+    lock: waitingMethod(backend, 'lock'),
+    campaign: waitingMethod(backend, 'election'),
+
+    joinQueue: joinMethod(),
+    awaitTurn: awaitMethod(backend),
+
+    unlock: writing({
+      order: (fence) =>
+        fenced({ op: 'deleteRange', key: fence.key, end: null, prevKv: false }, claimOf(fence)),
+      response: (reply) => expect(reply, 'txn'),
+    }),
+
+    proclaim: writing({
+      order: ({ fence, value }) => {
+        if (fence === null) throw badRequest('give the fence that Campaign has returned');
+        const put = { op: 'put', key: fence.key, value, lease: null, prevKv: false } as const;
+        return fenced(put, claimOf(fence));
+      },
+      response: (reply) => {
+        if (!expect(reply, 'txn').succeeded) throw failure(fenceLost().info);
+        return {};
+      },
+    }),
+
+    getLeader: {
+      rule: toSeeLeader,
+      reads: oneRow,
+      handle: (request, call) => {
+        const answer = orFail(call, (leader: Leader) => call.reply(leaderResponse(leader)));
+        readLeader(backend.replica, observedKeys(request), 0, answer);
+      },
+    },
+
+    observe: {
+      rule: toSeeLeader,
+      handle: (request, call) => {
+        const observer = new Observer(backend.replica, observedKeys(request), call);
+        whileServing(backend, call, () => observer.stop());
+        observer.look(request.revision);
+      },
+    },
+  } satisfies Partial<Methods>;
+}
+
+/** The keys of a name. */
+interface Queue extends LockQueue {
+  /** Those for other numbers of holders. */
+  readonly others: readonly KeyRange[];
+}
+
+/** @throws GrpcFailure */
+function queueOf(kind: Kind, name: string, holders = 1): Queue {
+  const isValid = isOneLine(name) && utf8Length(name) <= lockNameBytesMax;
+  if (!isValid || /^$|\/\/|\/$/.test(name)) {
+    const size = `1 to ${lockNameBytesMax} bytes`;
+    throw badRequest(`the name of a lock is one line of ${size}, without // or a / at its end`);
+  }
+  if (holders > (kind === 'lock' ? lockHoldersMax : 1)) {
+    throw badRequest(`a lock has at most ${lockHoldersMax} holders, and an election one`);
+  }
+  const range = (from: string, to: string) => ({ key: utf8Bytes(from), end: utf8Bytes(to) });
+  const all = `${kind}/${name}//`;
+  const own = holders === 1 ? all : `${all}of-${holders}/`;
+  // A colon comes after all digits, and a tilde after all letters.
+  const [keys, later] = [range(own, `${own}:`), range(`${own}:`, `${all}~`)];
+  const others = own === all ? [later] : [range(all, own), later];
+  return { keys, holders, isSequential: true, others };
+}
+
+function queueIn({ name, isElection, holders }: v1.QueueRequest): Queue {
+  return queueOf(isElection ? 'election' : 'lock', name, holders || 1);
+}
+
+function observedKeys({ name, lockHolders }: v1.LeaderRequest): KeyRange {
+  return queueOf(lockHolders > 0 ? 'lock' : 'election', name, lockHolders || 1).keys;
+}
+
+/** @throws GrpcFailure */
+function leaseIn(request: { readonly lease: string }): LeaseId {
+  const lease = leaseIdOf64(request.lease);
+  if (lease === 0) throw badRequest('a lock needs a lease: call GrantLease first');
+  return lease;
+}
+
+/** Takes a place at the end of the queue, and reads it with those right before it. */
+function joining({ keys, holders }: Queue, lease: LeaseId, value: Uint8Array): readonly KeyOp[] {
+  return [
+    { op: 'put', key: keys.key, sequential: true, value, lease, prevKv: false },
+    { ...wholeRange(keys), descending: true, limit: holders + 1, keysOnly: true },
+  ];
+}
+
+/** The place that `joining` has taken; null: these are the results of other operations. */
+function joined({ keys, holders }: Queue, [put, last]: readonly KeyResult[], revision: number) {
+  if (put?.kind !== 'put' || last?.kind !== 'range') return null;
+  const key = sequentialKey(keys.key, revision);
+  return { key, createRevision: revision, isNew: true, hasTurn: last.keys.length <= holders };
+}
+
+/** Executes operations unless the name has keys for another number of holders. */
+function ifAgreed({ others }: Queue, success: readonly KeyOp[]): TxnOp {
+  const compares = others.map(
+    (range): Compare => ({ ...range, relation: '=', target: { of: 'version', number: 0 } }),
+  );
+  return { op: 'txn', compares, success, failure: [] };
+}
+
+function disagreement({ holders }: Queue): ErrorInfo {
+  const what = `others use this lock with a number of holders other than ${holders}`;
+  return { code: 'CONFLICT', message: `${what}: use the same number, or another name` };
+}
+
+function joinMethod(): Methods['joinQueue'] {
+  return writing({
+    order: (request) => {
+      const queue = queueIn(request);
+      return ifAgreed(queue, joining(queue, leaseIn(request), request.value));
+    },
+    response: (reply, request) => {
+      const { results, revision } = expect(reply, 'txn');
+      const place = joined(queueIn(request), results, revision);
+      if (place === null) throw failure(disagreement(queueIn(request)));
+      return { position: { key: place.key, token: revision }, hasTurn: place.hasTurn };
+    },
+  });
+}
+
+function awaitMethod(backend: Backend): Methods['awaitTurn'] {
+  return {
+    waits: true,
+    isWatch: true,
+    rule: (request) => [toRead(queueIn(request).keys)],
+    handle: (request, call) => {
+      const queue = queueIn(request);
+      const createRevision = request.position?.token ?? 0;
+      // Not the key in the request, which could be one that the caller may not read.
+      const key = sequentialKey(queue.keys.key, createRevision);
+      const turn = new LockTurn(backend, queue, { key, createRevision, isNew: false });
+      whileServing(backend, call, turn.cancel);
+      turn.wait((error) => (error === null ? call.reply({}) : call.fail(grpcError(error))));
+    },
+  };
+}
+
+/** One call of Lock or Campaign. */
+interface Waiter {
+  readonly queue: Queue;
+  readonly lease: LeaseId;
+  readonly request: Decoded<v1.LockRequest>;
+  readonly call: Call<v1.Fence>;
+}
+
+function waitingMethod(backend: Backend, kind: Kind): Methods['lock'] {
+  return {
+    waits: true,
+    rule: ({ name }) => {
+      const { key } = queueOf(kind, name).keys;
+      return [toRead, toWrite].map((access) => access({ key, end: prefixEnd(key) }));
+    },
+    handle: (request, call) => {
+      const queue = queueOf(kind, request.name, request.holders || 1);
+      enter(backend, { queue, lease: leaseIn(request), request, call });
+    },
+  };
+}
+
+/** Takes a place, or takes over the one that the lease has, and waits for its turn. */
+function enter(backend: Backend, waiter: Waiter): void {
+  const { queue, lease, request, call } = waiter;
+  const entered = orFail(call, (reply: Reply) => {
+    const place = placeOf(waiter, reply);
+    if (place === null) return call.fail(grpcError(disagreement(queue)));
+    // A client that has left gives up its place below.
+    if (place.hasTurn && !call.isOver)
+      return call.reply({ key: place.key, token: place.createRevision });
+    if (place.isNew) return awaitTurn(backend, waiter, place);
+    // After this write, the earlier call no longer deletes the key when it ends.
+    const put = { op: 'put', key: place.key, value: request.value, lease, prevKv: false } as const;
+    const written = orFail(call, (again: Reply) => {
+      if (replyOf(again, 'txn').succeeded) awaitTurn(backend, waiter, place);
+      else if (!call.isOver) enter(backend, waiter);
+    });
+    sessionOf(call).execute(fenced(put, place), written);
+  });
+  sessionOf(call).execute(entering(waiter), entered);
+}
+
+/** Takes a place at the end of the queue. If the lease has one already, reads the queue instead. So
+ * a client that repeats its call does not wait for itself. */
+function entering({ queue, lease, request }: Waiter): TxnOp {
+  const take: TxnOp = {
+    op: 'txn',
+    compares: [{ ...queue.keys, relation: '!=', target: { of: 'lease', number: lease } }],
+    success: joining(queue, lease, request.value),
+    failure: [{ ...wholeRange(queue.keys), keysOnly: true }],
+  };
+  return ifAgreed(queue, [take]);
+}
+
+/** The place that `entering` has taken or found; null: the name has another number of holders. */
+function placeOf({ queue, lease }: Waiter, reply: Reply): ReturnType<typeof joined> {
+  const { results, revision } = replyOf(reply, 'txn');
+  const inner = results[0]?.kind === 'txn' ? results[0].results : [];
+  const own = inner[0]?.kind === 'range' && inner[0].keys.find((each) => each.lease === lease);
+  if (!own) return joined(queue, inner, revision);
+  return { key: own.key, createRevision: own.createRevision, isNew: false, hasTurn: false };
+}
+
+function awaitTurn(backend: Backend, { queue, request, call }: Waiter, place: Place): void {
+  const turn = new LockTurn(backend, queue, place);
+  let timer: Timer | null = null;
+  const done = (error: ErrorInfo | null): void => {
+    timer?.cancel();
+    if (error === null) call.reply({ key: place.key, token: place.createRevision });
+    else call.fail(grpcError(error));
+  };
+  turn.wait(done, () => {
+    const { waitMillis } = request;
+    if (waitMillis !== null) timer ??= backend.clock.after(waitMillis, () => turn.fail(locked));
+  });
+  whileServing(backend, call, turn.cancel);
+  if (call.isOver) turn.cancel();
+  checkWhileWaiting(call);
+}
+
+/** The first key of a queue at a revision; undefined: it is empty. */
+interface Leader {
+  readonly first: KeyValue | undefined;
+  readonly revision: number;
+}
+
+/** @param revision 0: the current one */
+function readLeader(
+  replica: ReplicaApi,
+  keys: KeyRange,
+  revision: number,
+  answer: (outcome: Outcome<Leader>) => void,
+): void {
+  const op = { ...wholeRange(keys), limit: 1, revision };
+  const isKnown = revision > 0 && revision <= replica.revision;
+  replica.readKeys(op, isKnown ? 'stale' : 'linearizable', (outcome: Outcome<KeysRead>) => {
+    if (!outcome.ok) return answer(outcome);
+    const { result, revision: current } = outcome.value;
+    assert(result.kind === 'range', 'a range has a result of its kind');
+    answer({ ok: true, value: { first: result.keys[0], revision: revision || current } });
+  });
+}
+
+function leaderResponse({ first, revision }: Leader): v1.LeaderResponse {
+  return { leader: first === undefined ? null : keyValueOf(first), revision };
+}
+
+/** One call of Observe. It reads the leader at each revision that may have changed it. */
+class Observer {
+  readonly #replica: ReplicaApi;
+  readonly #keys: KeyRange;
+  readonly #call: Call<v1.LeaderResponse>;
+  readonly #watches: ClientWatches;
+  #first: KeyValue | undefined;
+
+  constructor(replica: ReplicaApi, keys: KeyRange, call: Call<v1.LeaderResponse>) {
+    this.#replica = replica;
+    this.#keys = keys;
+    this.#call = call;
+    this.#watches = replica.watches({
+      mayReport: () => !isFull(call, queuedBytesMax),
+      reported: (_id, { revision, rows }) => {
+        const first = this.#first;
+        // Changes behind the first key do not matter.
+        const matters = rows.some(({ pair }) => !first || compareBytes(pair.key, first.key) === 0);
+        if (matters) this.look(revision);
+      },
+      ended: () => this.look(0),
+    });
+    call.onDrained(() => this.#watches.drained());
+  }
+
+  stop(): void {
+    this.#watches.stop();
+  }
+
+  /** Sends the leader at a revision, and watches the queue from there on. 0: the current one. */
+  look(revision: number): void {
+    const call = this.#call;
+    this.stop();
+    readLeader(this.#replica, this.#keys, revision, (outcome) => {
+      if (call.isOver) return;
+      if (!outcome.ok) {
+        const isGone = revision > 0 && /^(?:COMPACTED|FUTURE_REVISION)$/.test(outcome.error.code);
+        return isGone ? this.look(0) : call.fail(grpcError(outcome.error));
+      }
+      this.#first = outcome.value.first;
+      call.send(leaderResponse(outcome.value));
+      if (call.isOver) return;
+      const all = { only: null, previous: false };
+      const from = outcome.value.revision + 1;
+      const error = this.#watches.watch(0, { ...this.#keys, ...all, revision: from });
+      if (error !== null) call.fail(grpcError(error));
+    });
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Quorate's own service (src/proto/quorate), with gRPC's services for health checks and
+ * reflection. As JSON, the path of a method is its name: `GrantLease` is `/v1/grant-lease`.
+ */
+
+import { frameBytesMax, recordBytesMaxDefault } from '../../base/limits.js';
+import {
+  HealthDefinition,
+  HealthCheckResponse_ServingStatus as health,
+} from '../../generated/grpc/health/v1/health.js';
+import { QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
+import { statusCode } from '../../grpc/grpc-status.js';
+import type { Service } from '../../grpc/methods.js';
+import { reflectionServices } from '../../grpc/reflection.js';
+import { type Api, type Backend, isServing } from '../base/api.js';
+import { type Handlers, serviceOf } from '../base/guarded-calls.js';
+import { Batches, type BatchesDeps, type BatchOptions } from './batches.js';
+import { grpcError, type Methods, malformed } from './calls.js';
+import { type ConsoleLink, clusterMethods } from './cluster-methods.js';
+import { groupMethods } from './group-methods.js';
+import { keyMethods } from './key-methods.js';
+import { leaseMethods } from './lease-methods.js';
+import { lockMethods } from './lock-methods.js';
+import { Operations } from './operations.js';
+import { sessionMethods } from './sessions.js';
+import { streamMethods } from './stream-methods.js';
+import { userMethods } from './user-methods.js';
+import { watchMethod } from './watch-method.js';
+
+const serviceName = QuorateDefinition.fullName;
+
+/** How often a watch of the health looks at it, milliseconds. */
+const healthMillis = 500;
+
+/** What the API needs from its server. */
+export interface QuorateOptions extends BatchOptions, BatchesDeps {
+  /** Largest record or value, bytes. @default 1048576 */
+  readonly recordBytesMax?: number;
+  /** @default the console is off */
+  readonly consoleLink?: ConsoleLink;
+}
+
+/** Creates the API for a replica. */
+export function quorateApi(backend: Backend, options: QuorateOptions): Api {
+  const { recordBytesMax = recordBytesMaxDefault, consoleLink = () => null, log, meters } = options;
+  const operations = new Operations(recordBytesMax);
+  const batches = new Batches(backend, options, { log, meters });
+  const methods: Methods = {
+    ...streamMethods(backend, operations),
+    ...groupMethods(backend),
+    ...keyMethods(backend, operations),
+    watch: watchMethod(backend),
+    ...leaseMethods(backend),
+    ...lockMethods(backend),
+    ...clusterMethods(backend, consoleLink),
+    ...userMethods(backend),
+    ...sessionMethods(backend),
+    // Each of its calls is checked by the rule of its own method.
+    batch: { rule: 'anyone', requestBytesMax: frameBytesMax, open: (call) => batches.open(call) },
+  };
+  const guard = {
+    gate: backend.gate,
+    protocol: 'quorate.v1',
+    errorOf: grpcError,
+    malformed,
+  } as const;
+  const own = serviceOf(guard, QuorateDefinition, methods as Handlers<QuorateDefinition>);
+  const service = own[serviceName] as Service;
+  batches.carry(service);
+  const jsonPaths = Object.entries(service).flatMap(([name, method]) => {
+    const path = name.replace(/\B[A-Z]/g, '-$&').toLowerCase();
+    return 'handle' in method ? [[`/v1/${path}`, `${serviceName}/${name}`]] : [];
+  });
+  return {
+    services: {
+      ...own,
+      ...serviceOf(guard, HealthDefinition, healthMethods(backend)),
+      ...reflectionServices([serviceName, HealthDefinition.fullName]),
+    },
+    jsonPaths: Object.fromEntries(jsonPaths),
+    isStrict: true,
+    usages: () => batches.usages(),
+    leave: () => batches.leave(),
+  };
+}
+
+/** These show nothing of the cluster but whether it serves. */
+function healthMethods({ replica, clock }: Backend): Handlers<HealthDefinition> {
+  const statusOf = (service: string): health => {
+    if (service !== '' && service !== serviceName) return health.SERVICE_UNKNOWN;
+    return isServing(replica) ? health.SERVING : health.NOT_SERVING;
+  };
+  return {
+    check: {
+      rule: 'anyone',
+      handle: ({ service }, call) => {
+        const status = statusOf(service);
+        if (status !== health.SERVICE_UNKNOWN) call.reply({ status });
+        else call.fail({ code: statusCode.notFound, message: 'unknown service' });
+      },
+    },
+
+    watch: {
+      rule: 'anyone',
+      handle: ({ service }, call) => {
+        const look = (before: health | null): void => {
+          const status = statusOf(service);
+          if (status !== before) call.send({ status });
+          const timer = clock.after(healthMillis, () => look(status));
+          call.onCancelled(() => timer.cancel());
+        };
+        look(null);
+      },
+    },
+  };
+}

@@ -1,0 +1,170 @@
+/**
+ * The sessions of clients, which make their writes exactly once. The client numbers its writes, and
+ * the machine stores their replies. Source: Raft thesis 6.3; docs/adr/0094.
+ *
+ * Invariants: a client without the secret writes only in a session of its own login, so the machine
+ * checks each write, also if this server has not learned yet that authentication is on. A write
+ * that this server knows to be forbidden does not reach the log.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { GrpcFailure } from '../../grpc/grpc-status.js';
+import type { UnaryMethod } from '../../grpc/methods.js';
+import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
+import { needOf, type Order, withTag } from '../../machine/commands/built-commands.js';
+import type { Command, Reply } from '../../machine/commands/commands.js';
+import type { CommandOutcome } from '../../replica/api.js';
+import { encodeCommand } from '../../wire/log/command-codec.js';
+import { type Backend, replyOf } from '../base/api.js';
+import type { Pass } from '../base/authorizer.js';
+import { withoutRefusal } from '../base/gathered-puts.js';
+import { passOf } from '../base/guarded-calls.js';
+import { noKeys } from '../base/local-state.js';
+import { checkedEncoding, notAdmitted } from '../base/server-session.js';
+import { causeOf } from './batched-call.js';
+import {
+  type BatchTraits,
+  badRequest,
+  failure,
+  type Methods,
+  orFail,
+  type Write,
+} from './calls.js';
+
+/** As the machine says it, so that the client moves its writes to a new session. */
+const foreignSession: ErrorInfo = {
+  code: 'SESSION_EXPIRED',
+  message: 'this session does not exist, or belongs to another login: open a new one',
+};
+
+/** The last session that a client has opened. A server with a full disk may not have applied it. */
+const opened = new WeakMap<Pass, number>();
+
+/** The methods by their names. */
+export function sessionMethods(backend: Backend) {
+  const execute = (
+    command: Command,
+    answer: (outcome: ReturnType<typeof withoutRefusal>) => void,
+  ) =>
+    backend.replica.execute(encodeCommand(command), (outcome) => answer(withoutRefusal(outcome)));
+  return {
+    openSession: {
+      rule: () => [],
+      handle: (_, call) => {
+        const pass = passOf(call);
+        const answer = orFail(call, (reply: Reply) => {
+          const { session } = replyOf(reply, 'session');
+          opened.set(pass, session);
+          call.reply({ session });
+        });
+        const { isRoot, caller } = pass;
+        execute(isRoot ? { op: 'registerSession' } : { op: 'registerCaller', caller }, answer);
+      },
+    },
+
+    closeSession: {
+      rule: () => [],
+      handle: ({ session }, call) => {
+        if (!owns(backend, passOf(call), session)) throw failure(foreignSession);
+        const answer = orFail(call, () => call.reply({}));
+        execute({ op: 'closeSession', session }, answer);
+      },
+    },
+  } satisfies Partial<Methods>;
+}
+
+/** The numbers of sessions are easy to guess. */
+function owns({ replica }: Backend, pass: Pass, session: number): boolean {
+  if (pass.isRoot || session === opened.get(pass)) return true;
+  const owner = replica.state?.callerOf(session);
+  const { name, passwordIndex } = pass.caller;
+  return owner?.name === name && owner.passwordIndex === passwordIndex;
+}
+
+/** What became of a write. See `BatchResult` in quorate.proto. */
+export interface WriteResult {
+  readonly response?: Uint8Array;
+  readonly error?: ErrorInfo;
+  readonly isApplied?: boolean;
+  readonly isSkipped?: boolean;
+  /** The log entry that has answered it; 0: none. */
+  readonly index: number;
+}
+
+/** One write in the session of a client. */
+export class SessionWrite {
+  readonly #backend: Backend;
+  readonly #pass: Pass;
+  readonly #item: v1.BatchCall;
+  readonly #method: UnaryMethod;
+  readonly #write: Write<never, unknown>;
+  /** Null for a skip, whose request may be unreadable. */
+  readonly request: object | null;
+  readonly #order: Order;
+
+  /** @throws GrpcFailure or ProtobufError if the request is wrong */
+  constructor(backend: Backend, pass: Pass, item: v1.BatchCall, method: UnaryMethod & BatchTraits) {
+    if (method.write === undefined)
+      throw badRequest(`${item.method} has no session: it is no write`);
+    this.#backend = backend;
+    this.#pass = pass;
+    this.#item = item;
+    this.#method = method;
+    this.#write = method.write;
+    this.request = item.skip ? null : this.#decoded();
+    this.#order = item.skip ? noKeys : method.write.order(this.request as never);
+  }
+
+  /** Whether it may begin without a look at the newest state of the cluster. */
+  mayBegin(): boolean {
+    const [pass, { session }] = [this.#pass, this.#item];
+    if (pass.isRoot) return true;
+    // The number of a session is that of the entry that has opened it.
+    const isNew = session > this.#backend.replica.appliedIndex && session !== opened.get(pass);
+    return !isNew && pass.mayBegin(this.#need);
+  }
+
+  /** @param error why the server could not catch up; null: it has, or need not */
+  execute(error: ErrorInfo | null, done: (result: WriteResult) => void): void {
+    const { gate, replica } = this.#backend;
+    const pass = this.#pass;
+    const { method, session, sequence, acknowledgedBelow } = this.#item;
+    const rejection =
+      gate.decide(pass, method, error ?? pass.denial(this.#need)) ??
+      (owns(this.#backend, pass, session) ? null : foreignSession);
+    const command = withTag(this.#order, { session, sequence, acknowledgedBelow });
+    const bytes = rejection ?? checkedEncoding(command);
+    if (!(bytes instanceof Uint8Array)) return done({ error: bytes, index: 0 });
+    const answer = (outcome: CommandOutcome): void => done(this.#resultOf(outcome));
+    // A skip changes nothing.
+    const audit = this.#item.skip ? undefined : gate.audit;
+    replica.execute(bytes, audit?.command(pass, command, answer) ?? answer);
+  }
+
+  readonly #need = () => needOf(this.#order);
+
+  #decoded(): object {
+    return decodeRequest(this.#method.request, this.#item.request) as object;
+  }
+
+  #resultOf(outcome: CommandOutcome): WriteResult {
+    if (!outcome.ok) return { error: outcome.error, index: 0 };
+    const { value: reply, entry } = outcome;
+    const { index } = entry;
+    if (reply.kind === 'refused') {
+      return { error: reply.error, isApplied: !notAdmitted.has(reply.error.code), index };
+    }
+    // Any other reply is that of an earlier copy.
+    const isEmpty = reply.kind === 'txn' && reply.succeeded && reply.results.length === 0;
+    if (this.#item.skip && isEmpty) return { isApplied: true, isSkipped: true, index };
+    try {
+      const message = this.#write.response(reply, (this.request ?? this.#decoded()) as never);
+      return { response: encode(this.#method.response, message), isApplied: true, index };
+    } catch (error) {
+      if (error instanceof ProtobufError) return { isApplied: true, isSkipped: true, index };
+      if (!(error instanceof GrpcFailure)) throw error;
+      return { error: causeOf(error.error), isApplied: true, index };
+    }
+  }
+}

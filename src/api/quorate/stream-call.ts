@@ -1,0 +1,127 @@
+/**
+ * Serves a call of Batch whose messages come as the frames of a `ClientStream`, without HTTP/2:
+ * from a client in the server's process, or in the simulator.
+ */
+
+import { Queue } from '../../base/queue.js';
+import { QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
+import { GrpcFailure } from '../../grpc/grpc-status.js';
+import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../../grpc/methods.js';
+import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
+import type { ClientStream } from '../../network/transport.js';
+import type { Api } from '../base/api.js';
+import { unused } from './batched-call.js';
+
+/** Serves a stream until it ends. Closes it at once if none of the APIs is Quorate's.
+ * @param closed called once, when the stream has ended */
+export function serveStream(
+  apis: readonly Api[],
+  stream: ClientStream,
+  client: ClientPath,
+  closed = (): void => undefined,
+): void {
+  const service = apis.map(({ services }) => services[QuorateDefinition.fullName]).find(Boolean);
+  if (service === undefined) {
+    stream.close();
+    closed();
+  } else new StreamCall(service['Batch'] as StreamMethod, stream, client).begin(closed);
+}
+
+class StreamCall implements Call<never> {
+  readonly client: ClientPath;
+  readonly token = undefined;
+  isOver = false;
+  readonly #method: StreamMethod;
+  readonly #stream: ClientStream;
+  readonly #received = new Queue<Uint8Array>();
+  #receiver: MessageReceiver<never> | null = null;
+  /** Messages that the stream has refused. */
+  #unsent: Uint8Array[] = [];
+  #isPaused = false;
+  #isDelivering = false;
+  #drained: () => void = () => undefined;
+
+  constructor(method: StreamMethod, stream: ClientStream, client: ClientPath) {
+    this.#method = method;
+    this.#stream = stream;
+    this.client = client;
+  }
+
+  begin(closed: () => void): void {
+    this.#receiver = this.#method.open(this);
+    this.#stream.onClose(() => {
+      this.#cancel();
+      closed();
+    });
+    this.#stream.onDrain(() => {
+      if (this.#flush()) this.#drained();
+    });
+    this.#stream.onFrames((frames) => {
+      for (const frame of frames) this.#received.push(frame);
+      this.#deliver();
+    });
+  }
+
+  get queuedBytes(): number {
+    return this.#unsent.length > 0 ? Number.POSITIVE_INFINITY : 0;
+  }
+
+  onDrained(then: () => void): void {
+    this.#drained = then;
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#deliver();
+  }
+
+  send(message: never): void {
+    if (this.isOver) return;
+    if (this.#unsent.push(encode(this.#method.response, message)) === 1) this.#flush();
+  }
+
+  end(): void {
+    this.isOver = true;
+    this.#stream.close();
+  }
+
+  /** A stream has no status. */
+  fail(): void {
+    this.end();
+  }
+
+  readonly onCancelled = unused;
+  readonly reply = unused;
+  readonly encodePart = unused;
+  readonly beginReply = unused;
+  readonly sendPart = unused;
+
+  /** @returns whether all is sent */
+  #flush(): boolean {
+    if (this.#unsent.length > 0 && this.#stream.send(this.#unsent)) this.#unsent = [];
+    return this.#unsent.length === 0;
+  }
+
+  #deliver(): void {
+    // The receiver may pause and resume while it handles a message.
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
+    try {
+      while (!this.#isPaused && !this.isOver && this.#received.length > 0) {
+        const bytes = this.#received.shift() as Uint8Array;
+        this.#receiver?.message(decodeRequest(this.#method.request, bytes) as never);
+      }
+    } catch (error) {
+      if (!(error instanceof ProtobufError || error instanceof GrpcFailure)) throw error;
+      this.end();
+      this.#cancel();
+    } finally {
+      this.#isDelivering = false;
+    }
+  }
+
+  #cancel(): void {
+    this.isOver = true;
+    this.#receiver?.cancelled();
+  }
+}

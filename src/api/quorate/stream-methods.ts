@@ -1,0 +1,262 @@
+/**
+ * The methods about streams of records.
+ */
+
+import { batchRecordsMax, streamsListedMax } from '../../base/limits.js';
+import { Queue } from '../../base/queue.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { GrpcFailure } from '../../grpc/grpc-status.js';
+import type { Call, MessageReceiver } from '../../grpc/methods.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import { type Need, named, toRead } from '../../machine/commands/auth-commands.js';
+import { needOf, type Order, prefixed } from '../../machine/commands/built-commands.js';
+import type {
+  Reply,
+  SameStream,
+  StreamChange,
+  StreamState,
+} from '../../machine/commands/commands.js';
+import type { RecordsRead, StreamsListed } from '../../replica/api.js';
+import type { ReadRange } from '../../wire/client/client-messages.js';
+import { type Backend, replyOf } from '../base/api.js';
+import { denialOf, sessionOf } from '../base/guarded-calls.js';
+import {
+  badRequest,
+  consistencyOf,
+  expect,
+  failure,
+  idempotent,
+  type Methods,
+  manyRows,
+  oneRow,
+  orFail,
+  perConnection,
+  shortText,
+  whileServing,
+  writing,
+} from './calls.js';
+import { PrefixFollow, ReadTurns, StreamFollow } from './follows.js';
+import { defaultStream, type Operations } from './operations.js';
+
+type AppendRequest = Decoded<v1.AppendRequest>;
+
+/** Records in the response to a read without a limit. */
+const readLimitDefault = 1000;
+
+/** With long keys, more would exceed the 4 MiB that gRPC's clients accept by default. */
+const readLimitMax = 5000;
+
+/** Most appends of one pipeline that are under way, and their most bytes. */
+const pipelinedMax = 1024;
+const pipelinedBytesMax = 4 * 1024 * 1024;
+
+/** The stream that a request reads. @throws GrpcFailure */
+export const streamOf = ({ stream }: { readonly stream: string }): string =>
+  shortText('stream', stream || defaultStream);
+
+/** The rule for a request that reads one stream. */
+export const toReadStream = (request: { readonly stream: string }): Need => [
+  toRead(named('streams', streamOf(request))),
+];
+
+const toReadAll = ({ prefix }: { readonly prefix: string }): Need => [
+  toRead(prefixed('streams', prefix)),
+];
+
+/** The methods by their names. */
+export function streamMethods(backend: Backend, operations: Operations) {
+  const appendOrder = (request: AppendRequest): Order => {
+    const op = operations.append(request);
+    return idempotent(op, request, 'append', op.stream);
+  };
+  return {
+    ...readMethods(backend),
+
+    append: writing({ order: appendOrder, response: (reply) => expect(reply, 'appended') }),
+
+    appendPipeline: {
+      rule: (request) => needOf(appendOrder(request)),
+      open: (call) => new Pipeline(call, appendOrder),
+    },
+
+    trim: changing(({ beforeSeq }) => ({ kind: 'trim', beforeSeq })),
+    seal: changing(({ view }) => ({ kind: 'seal', view: view || null })),
+    openView: changing(({ view }) => ({ kind: 'openView', after: view })),
+    setRetention: changing(({ retention }) => {
+      const unlimited = { recordsMax: null, bytesMax: null, ageMillisMax: null };
+      return { kind: 'setRetention', ...(retention ?? unlimited) };
+    }),
+
+    deleteStream: writing({
+      order: (request) => ({ op: 'deleteStream', ...changedStream(request) }),
+      response: (reply) => expect(reply, 'streamDeleted'),
+    }),
+  } satisfies Partial<Methods>;
+}
+
+function readMethods(backend: Backend) {
+  const { replica } = backend;
+  const turnsOf = perConnection(() => new ReadTurns());
+  const start = <R>(call: Call<R>, follow: StreamFollow | PrefixFollow): void => {
+    whileServing(backend, call, () => follow.stop());
+    follow.start();
+  };
+  return {
+    read: {
+      rule: toReadStream,
+      reads: manyRows,
+      handle: (request, call) => {
+        const range = readRange(request);
+        const answer = orFail(call, (read: RecordsRead) => {
+          const isCut = read.records.length === range.limit && range.limit < request.limit;
+          call.reply(isCut ? { ...read, complete: false } : read);
+        });
+        replica.readRecords(streamOf(request), range, consistencyOf(request), answer);
+      },
+    },
+
+    follow: {
+      rule: toReadStream,
+      handle: (request, call) => {
+        const complete = {
+          ...request,
+          stream: streamOf(request),
+          key: shortText('key', request.key),
+        };
+        start(call, new StreamFollow(complete, { replica, call, turns: turnsOf(call) }));
+      },
+    },
+
+    followPrefix: {
+      rule: toReadAll,
+      handle: (request, call) => {
+        shortText('prefix', request.prefix);
+        shortText('stream', request.after?.stream ?? '');
+        start(call, new PrefixFollow(request, { replica, call, turns: turnsOf(call) }));
+      },
+    },
+
+    getStream: {
+      rule: toReadStream,
+      reads: oneRow,
+      handle: (request, call) => {
+        const answer = orFail(call, (state: StreamState) => call.reply(state));
+        replica.tail(streamOf(request), consistencyOf(request), answer);
+      },
+    },
+
+    listStreams: {
+      rule: toReadAll,
+      reads: manyRows,
+      handle: (request, call) => {
+        const answer = orFail(call, (listed: StreamsListed) => call.reply(listed));
+        const page = {
+          prefix: shortText('prefix', request.prefix),
+          after: shortText('after', request.after),
+          limit: request.limit || streamsListedMax,
+        };
+        replica.streams(page, consistencyOf(request), answer);
+      },
+    },
+  } satisfies Partial<Methods>;
+}
+
+/** @throws GrpcFailure */
+function readRange(request: Decoded<v1.ReadRequest>): ReadRange {
+  const { fromSeq, sinceMillis, key, backwards, bytesMax } = request;
+  if (sinceMillis !== null && fromSeq > 0)
+    throw badRequest('set from_seq or since_millis, not both');
+  const most = bytesMax === 0 ? readLimitMax : batchRecordsMax;
+  return {
+    from: sinceMillis === null ? { seq: fromSeq } : { timeMillis: sinceMillis },
+    backwards,
+    limit: Math.min(request.limit || readLimitDefault, most),
+    bytesMax,
+    ...(key !== '' && { key: shortText('key', key) }),
+    ...sameStream(request),
+  };
+}
+
+function sameStream({ streamId }: { readonly streamId: number }): SameStream {
+  return streamId === 0 ? {} : { existedAt: streamId };
+}
+
+/** An empty variable must not change the default stream. @throws GrpcFailure */
+function changedStream(request: v1.DeleteStreamRequest) {
+  if (request.stream === '') throw badRequest('name the stream to change');
+  return { stream: request.stream, ...sameStream(request) };
+}
+
+function changing<Request extends v1.DeleteStreamRequest>(
+  change: (request: Request) => StreamChange,
+) {
+  return writing<Request, v1.StreamChanged>({
+    order: (request) => ({
+      op: 'changeStream',
+      ...changedStream(request),
+      change: change(request),
+    }),
+    response: (reply) => expect(reply, 'streamChanged'),
+  });
+}
+
+/**
+ * Appends that do not wait for each other. Invariant: the answers come in the order of the
+ * requests, and an error ends the call only after all earlier answers.
+ */
+class Pipeline implements MessageReceiver<AppendRequest> {
+  readonly #call: Call<v1.AppendResponse>;
+  readonly #orderOf: (request: AppendRequest) => Order;
+  /** For each open append, in order: what sends its answer, once there is one. */
+  readonly #open = new Queue<{ send: (() => void) | null }>();
+  #bytes = 0;
+  #hasEnded = false;
+  /** An append has failed, so no later one is begun. */
+  #hasFailed = false;
+
+  constructor(call: Call<v1.AppendResponse>, orderOf: (request: AppendRequest) => Order) {
+    this.#call = call;
+    this.#orderOf = orderOf;
+  }
+
+  message(request: AppendRequest): void {
+    const call = this.#call;
+    const bytes = request.records.reduce((sum, { length }) => sum + length, 0);
+    const open: { send: (() => void) | null } = { send: null };
+    this.#open.push(open);
+    this.#bytes += bytes;
+    const settle = (isFailure: boolean, send: () => void): void => {
+      this.#hasFailed ||= isFailure;
+      this.#bytes -= bytes;
+      open.send = send;
+      this.#continue();
+    };
+    try {
+      const order = this.#orderOf(request);
+      const denial = denialOf(call, needOf(order));
+      if (denial !== null) throw failure(denial);
+      sessionOf(this.#call).execute(order, (outcome) => {
+        const send = orFail(call, (reply: Reply) => call.send(replyOf(reply, 'appended')));
+        settle(!outcome.ok, () => send(outcome));
+      });
+    } catch (error) {
+      if (!(error instanceof GrpcFailure)) throw error;
+      settle(true, () => call.fail(error.error));
+    }
+    this.#continue();
+  }
+
+  ended(): void {
+    this.#hasEnded = true;
+    this.#continue();
+  }
+
+  cancelled(): void {}
+
+  #continue(): void {
+    while (this.#open.at(0)?.send != null) this.#open.shift()?.send?.();
+    if (this.#hasEnded && this.#open.length === 0) this.#call.end();
+    const isFull = this.#open.length >= pipelinedMax || this.#bytes >= pipelinedBytesMax;
+    this.#call.setPaused(isFull || this.#hasFailed);
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * The methods about users and roles. Invariant: no password enters the log, only its hash.
+ */
+
+import { loginBytesMax, passwordBytesMax } from '../../base/limits.js';
+import { utf8Length } from '../../base/utf8.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import {
+  type AuthChange,
+  type AuthState,
+  authFaultMessages,
+  authReport,
+  isPasswordHash,
+  type NameRange,
+  spaces,
+} from '../../machine/commands/auth-commands.js';
+import type { Backend } from '../base/api.js';
+import { wrongPassword } from '../base/authorizer.js';
+import type { LoginResult } from '../base/logins.js';
+import {
+  badRequest,
+  expect,
+  grpcError,
+  type Methods,
+  oneOf,
+  orFail,
+  shortText,
+  writing,
+} from './calls.js';
+
+type Change = NonNullable<Decoded<v1.ChangeAuthRequest>['change']>;
+
+/** The methods by their names. */
+export function userMethods(backend: Backend) {
+  const { replica, local, gate } = backend;
+  return {
+    authenticate: {
+      rule: 'anyone',
+      handle: (login, call) => {
+        for (const [field, text] of Object.entries(login)) shortText(field, text, loginBytesMax);
+        const answer = orFail(call, (result: LoginResult) => {
+          if ('token' in result) call.reply(result);
+          else if (result.fault === 'off') call.fail(badRequest('authentication is off').error);
+          else call.fail(grpcError(wrongPassword));
+        });
+        gate.logins.logIn({ ...login, host: call.client.host }, answer);
+      },
+    },
+
+    getAuth: {
+      rule: 'root',
+      handle: (_, call) =>
+        local.catchUp((error) => {
+          if (error !== null) return call.fail(grpcError(error));
+          call.reply(authReport(replica.auth?.state as AuthState, replica.auth?.storedBytesOf));
+        }),
+    },
+
+    changeAuth: changeAuthMethod(backend),
+  } satisfies Partial<Methods>;
+}
+
+function changeAuthMethod({ gate }: Backend): Methods['changeAuth'] {
+  const { options } = gate.logins;
+  const withHash: Methods['changeAuth'] = writing({
+    order: ({ change }) => {
+      if (change === null) throw badRequest('the request has no change');
+      return { op: 'changeAuth', change: authChange(change, () => options.newKey()) };
+    },
+    response: (reply) => {
+      const { fault } = expect(reply, 'authChanged');
+      if (fault !== null) throw badRequest(authFaultMessages[fault]);
+      return {};
+    },
+  });
+  return {
+    ...withHash,
+    rule: 'root',
+    handle: (request, call) => {
+      const { change } = request;
+      const hasUser = change?.$case === 'addUser' || change?.$case === 'setPassword';
+      if (!hasUser || change.value.password === null) return withHash.handle(request, call);
+      const { user, password } = change.value;
+      if (utf8Length(password) > passwordBytesMax) {
+        throw badRequest(`a password has at most ${passwordBytesMax} bytes`);
+      }
+      const hashed = orFail(call, (hash: string) => {
+        withHash.handle({ change: { ...change, value: { user, password: null, hash } } }, call);
+      });
+      options.hash(password, hashed);
+    },
+  };
+}
+
+/** @throws GrpcFailure */
+function authChange(change: Change, newKey: () => Uint8Array): AuthChange {
+  switch (change.$case) {
+    case 'enable':
+      return { kind: 'enable', tokenKey: newKey() };
+    case 'disable':
+      return { kind: 'disable' };
+    case 'addUser':
+      return { kind: 'addUser', user: change.value.user, hash: hashOf(change.value) };
+    case 'setPassword':
+      return { kind: 'setPassword', user: change.value.user, hash: hashOf(change.value) ?? '' };
+    case 'deleteUser':
+      return { kind: 'deleteUser', user: change.value };
+    case 'grantRole':
+    case 'revokeRole':
+      return { kind: change.$case, ...change.value };
+    case 'setLimits': {
+      const given = Object.entries(change.value.limits ?? {}).filter(([, limit]) => limit !== null);
+      return { kind: 'setLimits', user: change.value.user, limits: Object.fromEntries(given) };
+    }
+    case 'addRole':
+    case 'deleteRole':
+      return { kind: change.$case, role: change.value };
+    default:
+      return permissionChange(change);
+  }
+}
+
+function permissionChange({
+  $case: kind,
+  value: { role, permission },
+}: Extract<Change, { readonly $case: `${string}Permission` }>): AuthChange {
+  if (permission === null) throw badRequest('the change has no permission');
+  const { key, end, space } = permission;
+  const range: NameRange = {
+    key,
+    end,
+    ...(space !== '' && { space: oneOf('space', space, spaces) }),
+  };
+  if (kind === 'revokePermission') return { kind, role, range };
+  const access = oneOf('access', permission.access, ['read', 'write', 'readWrite']);
+  return { kind, role, permission: { ...range, access } };
+}
+
+function hashOf({ password, hash }: Decoded<v1.ChangeAuthRequest_UserPassword>): string | null {
+  if (password !== null) throw badRequest('in a session, give the hash of the password');
+  if (hash === null || isPasswordHash(hash)) return hash;
+  throw badRequest('hash is not one of bcrypt');
+}

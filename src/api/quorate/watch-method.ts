@@ -1,0 +1,181 @@
+/**
+ * The method Watch. The watches of a connection share one listener and one timer, because a client
+ * may have 100,000 of them.
+ *
+ * Invariant: each message but the first promises that all earlier revisions were sent.
+ */
+
+import type { Timer } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { type Call, isFull } from '../../grpc/methods.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import { toRead } from '../../machine/commands/auth-commands.js';
+import type { ClientWatches, KeysRead, WatchListener } from '../../replica/api.js';
+import type { WatchRow } from '../../wire/client/client-messages.js';
+import type { Backend } from '../base/api.js';
+import { noKeys } from '../base/local-state.js';
+import {
+  grpcError,
+  type Methods,
+  oneOf,
+  orFail,
+  perConnection,
+  queuedBytesMax,
+  whileServing,
+} from './calls.js';
+import { keyValueOf, rangeOf } from './operations.js';
+
+/** The shortest time between two progress reports, and what each watch of the connection adds to
+ * it, milliseconds. */
+const progressMillis = { least: 5, each: 0.01 };
+
+type Changes = Parameters<WatchListener['reported']>[1];
+
+/** An open watch. */
+interface Watch {
+  readonly call: Call<v1.WatchResponse>;
+  readonly request: Pick<v1.WatchRequest, 'previous' | 'progressMillis'>;
+  /** It has got all changes up to this revision. */
+  revision: number;
+  /** It has got a part of a revision. A message without `more` would seem to complete that. */
+  isWithinRevision: boolean;
+  /** A change whose previous value may come with the next part of its revision. */
+  heldBack: v1.Change[];
+}
+
+/** The method. */
+export function watchMethod(backend: Backend): Methods['watch'] {
+  const watchesOf = perConnection(() => new ConnectionWatches(backend));
+  return {
+    rule: (request) => [toRead(rangeOf(request))],
+    handle: (request, call) => {
+      const watch = {
+        ...rangeOf(request),
+        only: request.only === '' ? null : oneOf('only', request.only, ['put', 'delete']),
+      };
+      const begin = (revision: number): void => {
+        if (!call.isOver) watchesOf(call).begin({ ...watch, revision }, request, call);
+      };
+      if (request.fromRevision > 0) return begin(request.fromRevision);
+      // A server that is behind must not report changes from before the call.
+      const fromNext = orFail(call, ({ revision }: KeysRead) => begin(revision + 1));
+      backend.replica.readKeys(noKeys, 'linearizable', fromNext);
+    },
+  };
+}
+
+/** Watches that get the same changes get the same object, which a batch sends only once. */
+const responses = new WeakMap<readonly WatchRow[], v1.WatchResponse>();
+
+class ConnectionWatches implements WatchListener {
+  readonly #backend: Backend;
+  readonly #watches: ClientWatches;
+  readonly #byId = new Map<number, Watch>();
+  #lastId = 0;
+  #timer: Timer | null = null;
+  /** The shortest time between progress reports that an open watch has asked for. */
+  #progressMillis = Number.POSITIVE_INFINITY;
+
+  constructor(backend: Backend) {
+    this.#backend = backend;
+    this.#watches = backend.replica.watches(this);
+  }
+
+  begin(
+    what: Omit<Parameters<ClientWatches['watch']>[1], 'previous'>,
+    { previous, progressMillis }: Decoded<v1.WatchRequest>,
+    call: Call<v1.WatchResponse>,
+  ): void {
+    const id = ++this.#lastId;
+    const error = this.#watches.watch(id, { ...what, previous });
+    if (error !== null) return call.fail(grpcError(error));
+    const revision = what.revision - 1;
+    this.#byId.set(id, {
+      call,
+      request: { previous, progressMillis },
+      revision,
+      isWithinRevision: false,
+      heldBack: [],
+    });
+    call.onDrained(() => this.#watches.resume(id));
+    whileServing(this.#backend, call, () => this.#forget(id));
+    if (progressMillis > 0 && progressMillis < this.#progressMillis) {
+      this.#reportProgressIn(progressMillis);
+    }
+    call.send({ revision });
+  }
+
+  mayReport(id: number): boolean {
+    const call = this.#byId.get(id)?.call;
+    return call === undefined || !isFull(call, queuedBytesMax);
+  }
+
+  reported(id: number, changes: Changes): void {
+    const watch = this.#byId.get(id);
+    if (watch === undefined) return;
+    const { revision, rows, more } = changes;
+    watch.isWithinRevision = more;
+    if (!more) watch.revision = revision;
+    if (watch.heldBack.length === 0 && !(more && watch.request.previous)) {
+      return watch.call.send(sharedResponse(changes));
+    }
+    const all = addChanges(watch.heldBack, rows);
+    watch.heldBack = more ? all.splice(-1) : [];
+    if (all.length > 0) watch.call.send({ revision, changes: all, more });
+  }
+
+  ended(id: number, error: ErrorInfo): void {
+    this.#byId.get(id)?.call.fail(grpcError(error));
+    this.#forget(id);
+  }
+
+  #forget(id: number): void {
+    this.#byId.delete(id);
+    this.#watches.cancel(id);
+    if (this.#byId.size === 0) this.#reportProgressIn(Number.POSITIVE_INFINITY);
+  }
+
+  #reportProgressIn(millis: number): void {
+    this.#timer?.cancel();
+    this.#progressMillis = millis;
+    if (millis === Number.POSITIVE_INFINITY) return;
+    const least = progressMillis.least + progressMillis.each * this.#byId.size;
+    this.#timer = this.#backend.clock.after(Math.max(millis, least), () => this.#reportProgress());
+  }
+
+  #reportProgress(): void {
+    const { revision, behind } = this.#watches.progress();
+    const [response, late] = [{ revision }, new Set(behind)];
+    let millis = Number.POSITIVE_INFINITY;
+    for (const [id, watch] of this.#byId) {
+      if (watch.request.progressMillis === 0) continue;
+      millis = Math.min(millis, watch.request.progressMillis);
+      if (late.has(id) || watch.isWithinRevision || !this.mayReport(id)) continue;
+      // This server may be behind the revision that the client has asked for.
+      if (revision < watch.revision) continue;
+      watch.revision = revision;
+      watch.call.send(response);
+    }
+    this.#reportProgressIn(millis);
+  }
+}
+
+function sharedResponse({ revision, rows, more }: Changes): v1.WatchResponse {
+  const known = responses.get(rows);
+  if (known?.revision === revision && known.more === more) return known;
+  const response = { revision, changes: addChanges([], rows), more };
+  responses.set(rows, response);
+  return response;
+}
+
+/** @returns `changes` */
+function addChanges(changes: v1.Change[], rows: readonly WatchRow[]): v1.Change[] {
+  for (const { kind, pair } of rows) {
+    const key = keyValueOf(pair);
+    const last = kind === 'previous' ? changes.pop() : undefined;
+    if (last !== undefined) changes.push({ ...last, previous: key });
+    else if (kind !== 'previous') changes.push({ key, deleted: kind === 'delete', previous: null });
+  }
+  return changes;
+}

@@ -1,0 +1,163 @@
+/**
+ * `quorate members force-new-cluster`: rebuilds a cluster that has permanently lost its majority,
+ * from the data folder of a stopped voter. It asks all servers that answer, and shows what may be
+ * lost. It changes nothing without confirmation: `--yes`, or the cluster's name typed on a
+ * terminal.
+ */
+
+import type { Command } from 'commander';
+import type { AnsweredStatus, Rescued, RescueReport, SurvivorFolder } from '../../admin/rescue.js';
+import { splitTargets } from '../../client/default-targets.js';
+import { readName } from '../base/arguments.js';
+import { checkedTargets, type GlobalOptions, print, printJson, secretOf } from '../base/context.js';
+import { CommandError } from '../base/error-text.js';
+import { printable } from '../text/printable.js';
+
+/** Time limit for each server when --timeout is not set, milliseconds. */
+const askMillisDefault = 3000;
+
+interface RescueOptions extends GlobalOptions {
+  readonly data: string;
+  readonly yes?: true;
+}
+
+/** Adds the command. */
+export function addRescue(members: Command): void {
+  members
+    .command('force-new-cluster')
+    .alias('rescue')
+    .description('rebuild a cluster that has permanently lost its majority')
+    .requiredOption('--data <dir>', 'data folder of a stopped voter', readName)
+    .option('--yes', 'do not ask for confirmation')
+    .addHelpText('after', rescueHelp)
+    .action((_options: unknown, command: Command) =>
+      rescue(command.optsWithGlobals<RescueOptions>()),
+    );
+}
+
+const rescueHelp = `
+The command first asks the other servers, at the addresses in the data folder and those given by
+-t. It fails if there is a leader, if a majority is available, or if another server has a more
+advanced log. The old data is kept in a subfolder.
+
+Examples:
+  quorate members force-new-cluster --data data/server3
+  quorate members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes`;
+
+async function rescue(options: RescueOptions): Promise<void> {
+  const { openSurvivor } = await import('../../admin/rescue.js');
+  const survivor = await openSurvivor(options.data);
+  try {
+    const answers = await askOthers(options, survivor);
+    const report = survivor.report(answers.filter((answer) => answer !== null));
+    if (options.json !== true) {
+      const silent = answers.filter((answer) => answer === null).length;
+      print(reportText(report, silent));
+    }
+    if (report.error !== null) throw new CommandError(printable(report.error));
+    await confirm(options, report);
+    // The confirmation took time: other servers may have come back.
+    const latest = options.yes === true ? answers : await askOthers(options, survivor);
+    const rescued = await survivor.rebuild(latest.filter((answer) => answer !== null));
+    if (options.json === true) printJson({ ...report, rescued });
+    else print(doneText(options.data, report, rescued));
+  } finally {
+    await survivor.close();
+  }
+}
+
+/** Asks each address for its status; null: no answer. */
+async function askOthers(
+  options: RescueOptions,
+  survivor: SurvivorFolder,
+): Promise<readonly (AnsweredStatus | null)[]> {
+  const { connect } = await import('../../client/connect.js');
+  const named = options.targets ?? splitTargets(process.env['QUORATE_TARGETS'] ?? '');
+  const targets = await checkedTargets(named);
+  const secret = await secretOf(options);
+  const timeoutMillis = options.timeout ?? askMillisDefault;
+  const ask = async (target: string): Promise<AnsweredStatus | null> => {
+    try {
+      const client = await connect({
+        targets: [target],
+        timeoutMillis,
+        preferLeader: false,
+        ...secret,
+      });
+      try {
+        return await client.status({ timeoutMillis });
+      } finally {
+        await client.close();
+      }
+    } catch {
+      return null;
+    }
+  };
+  return Promise.all([...new Set([...targets, ...survivor.addresses])].map(ask));
+}
+
+async function confirm(
+  { yes, json, shell }: RescueOptions,
+  { cluster }: RescueReport,
+): Promise<void> {
+  if (yes === true) return;
+  const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
+  // In the shell, typed lines are commands.
+  if (!isTerminal || json === true || shell !== undefined) {
+    throw new CommandError(
+      'nothing was changed; repeat the command with --yes to rebuild the cluster',
+    );
+  }
+  const { createInterface } = await import('node:readline/promises');
+  const terminal = createInterface({ input: process.stdin, output: process.stdout });
+  terminal.once('SIGINT', () => terminal.close());
+  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
+  const question = 'To rebuild the cluster, type its name: ';
+  const typed = await Promise.race([terminal.question(question), closed]);
+  terminal.close();
+  if (typed.trim() !== cluster) throw new CommandError('nothing was changed');
+}
+
+function reportText(report: RescueReport, silent: number): string {
+  const { asked, voters, joint } = report;
+  const majority = joint
+    ? 'a majority of the old and of the new voters is needed'
+    : `${Math.floor(voters.length / 2) + 1} of ${voters.length} are needed`;
+  const addresses = silent === 1 ? '1 address' : `${silent} addresses`;
+  return [
+    `cluster     ${printable(report.cluster)} (${report.clusterId})`,
+    `folder      ${printable(report.name)}, member ${report.memberId}, ${report.role}, term ${report.term}`,
+    `log         up to entry ${report.lastIndex} of term ${report.lastTerm}`,
+    `voters      ${printable(voters.join(', '))}: ${majority} (configuration ${report.configurationIndex})`,
+    ...asked.map((each) => `answered    ${answerText(each)}`),
+    ...(silent > 0 ? [`silent      no answer from ${addresses}`] : []),
+    ...(report.error === null
+      ? report.losses.map(
+          (line, at) => `${at === 0 ? 'may be lost' : '           '} ${printable(line)}`,
+        )
+      : []),
+  ].join('\n');
+}
+
+function answerText({ name, cluster, lastTerm, lastIndex }: RescueReport['asked'][number]): string {
+  const where = {
+    same: `log up to entry ${lastIndex} of term ${lastTerm}`,
+    other: 'in another cluster',
+    none: 'not in a cluster yet',
+  };
+  return `${printable(name)}: ${where[cluster]}`;
+}
+
+function doneText(
+  data: string,
+  report: RescueReport,
+  { clusterId, index, aside }: Rescued,
+): string {
+  const name = printable(report.name);
+  return [
+    `${name} is now the only voter of the new cluster ${clusterId}, which begins at log entry ${index}`,
+    `start it with the data folder ${data}, as before; the old data is kept in ${aside}`,
+    'to add the other servers, move their data folders away and start them with --peers set to',
+    `${name}; never start them with their old data folders`,
+  ].join('\n');
+}

@@ -1,0 +1,153 @@
+/**
+ * The client's end of a call of `quorate.v1.Quorate/Batch`, on an HTTP/2 connection of its own.
+ * Each frame of the stream is one message of gRPC.
+ */
+
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
+import type { TLSSocket } from 'node:tls';
+import type { Clock } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import { frameBytesMax } from '../../base/limits.js';
+import { statusCode } from '../../grpc/grpc-status.js';
+import { MessageSplitter, prefixOf } from '../../grpc/message-splitter.js';
+import { asBuffer } from '../../network/as-buffer.js';
+import { dialFault } from '../../network/dial-error.js';
+import type { ClientStream } from '../../network/transport.js';
+
+/** The client reads all that comes, so flow control would only slow a distant server down. */
+const windowBytes = 16 * 1024 * 1024;
+
+/** Bytes that may wait before `send` refuses. */
+const queuedBytesMax = 16 * 1024 * 1024;
+
+/** Time limit for a closing stream to send its queue, milliseconds. */
+const closeMillisMax = 5000;
+
+const requestHeaders = {
+  ':method': 'POST',
+  ':path': '/quorate.v1.Quorate/Batch',
+  'content-type': 'application/grpc',
+  te: 'trailers',
+};
+
+/** What a stream works with. */
+export interface BatchStreamInit {
+  /** Its handshake is complete. */
+  readonly socket: TLSSocket;
+  readonly address: string;
+  readonly clientId: string;
+  readonly clock: Clock;
+}
+
+/** One call of Batch. */
+export class BatchStream implements ClientStream {
+  readonly clientId: string;
+  /** Resolves when the server has accepted the call. Rejects with UNAUTHENTICATED if it does not
+   * serve this client. */
+  readonly opened: Promise<void>;
+  /** Resolves with the reason, one line. */
+  readonly closed: Promise<string>;
+  readonly #clock: Clock;
+  readonly #socket: TLSSocket;
+  readonly #session: ClientHttp2Session;
+  readonly #stream: ClientHttp2Stream;
+  #heardAtMillis: number;
+  #reason: string | null = null;
+
+  constructor({ socket, address, clientId, clock }: BatchStreamInit) {
+    this.clientId = clientId;
+    this.#clock = clock;
+    this.#socket = socket;
+    this.#heardAtMillis = clock.monotonicMillis();
+    const session = connect(`https://${address}`, {
+      createConnection: () => socket,
+      settings: { initialWindowSize: windowBytes, enablePush: false },
+      // In megabytes. Node counts the queue too.
+      maxSessionMemory: 1024,
+    });
+    session.once('connect', () => session.destroyed || session.setLocalWindowSize(windowBytes));
+    const stream = session.request(requestHeaders);
+    [this.#session, this.#stream] = [session, stream];
+    this.opened = new Promise((resolve, reject) => {
+      const failed = (error: Error): void => {
+        this.#reason ??= dialFault(error);
+        reject(error);
+      };
+      session.on('error', failed);
+      stream.on('error', failed);
+      stream.once('close', () => failed(new Error('the connection was closed')));
+      stream.once('response', (headers) => {
+        const { ':status': status, 'grpc-status': code, 'grpc-message': message } = headers;
+        if (status !== 200) failed(new Error('it answers, but not as a Quorate server'));
+        else if (code !== undefined) failed(errorOf(address, Number(code), String(message)));
+        else resolve();
+      });
+    });
+    stream.once('end', () => this.cut('the other side closed the stream'));
+    this.closed = new Promise((resolve) => {
+      stream.once('close', () => {
+        this.cut('the connection was closed');
+        resolve(this.#reason as string);
+      });
+    });
+  }
+
+  get silentMillis(): number {
+    return this.#clock.monotonicMillis() - this.#heardAtMillis;
+  }
+
+  send(frames: readonly Uint8Array[]): boolean {
+    const stream = this.#stream;
+    if (!stream.writable || stream.writableLength > queuedBytesMax) return false;
+    stream.cork();
+    for (const frame of frames) {
+      stream.write(prefixOf(frame.length));
+      stream.write(frame);
+    }
+    stream.uncork();
+    return true;
+  }
+
+  onFrames(handler: (frames: readonly Uint8Array[]) => void): void {
+    const splitter = new MessageSplitter();
+    this.#stream.on('data', (chunk: Uint8Array) => {
+      this.#heardAtMillis = this.#clock.monotonicMillis();
+      const frames = splitter.add(chunk);
+      if (frames.length > 0) handler(frames.map(asBuffer));
+      if (splitter.wanted > 2 * frameBytesMax) this.cut('it has sent a message that is too large');
+    });
+  }
+
+  onDrain(handler: () => void): void {
+    this.#stream.on('drain', handler);
+  }
+
+  onClose(handler: (reason: string) => void): void {
+    void this.closed.then(handler);
+  }
+
+  close(): void {
+    if (!this.#stream.writable) return;
+    this.#reason ??= 'the stream was closed here';
+    // The server ends its side when it has begun the last calls, and answered them.
+    this.#stream.end().resume();
+    const late = this.#clock.after(closeMillisMax, () => this.cut('it did not end in time'));
+    void this.closed.then(() => late.cancel());
+  }
+
+  /** Closes at once, and drops queued frames. */
+  cut(reason: string): void {
+    this.#reason ??= reason;
+    this.#session.destroy();
+    // The session would wait until a server that does not read has taken its last bytes.
+    this.#socket.destroy();
+  }
+}
+
+function errorOf(address: string, code: number, encoded: string): Error {
+  // Unlike `decodeURIComponent`, this does not throw.
+  const message = new URLSearchParams(`m=${encoded.replace(/[&+]/g, encodeURIComponent)}`).get('m');
+  const isRejected = code === statusCode.permissionDenied || code === statusCode.unauthenticated;
+  if (isRejected) return new QuorateError('UNAUTHENTICATED', `${address}: ${message}`);
+  return new Error(message ?? '');
+}

@@ -1,0 +1,57 @@
+/**
+ * etcd's pages for its version and for health checks. Source: its file `etcdhttp/health.go`.
+ */
+
+import { isServing, type Page } from '../../api/base/api.js';
+import { etcdVersion } from '../../base/etcd-version.js';
+import type { EtcdContext } from './etcd-context.js';
+import { alarmsOf } from './maintenance-service.js';
+
+type Pages = Record<string, (query: URLSearchParams) => Page>;
+
+/** The pages by their paths. */
+export function etcdPages(context: EtcdContext): Readonly<Pages> {
+  const { replica } = context;
+  const alarms = () => (replica.state === null ? [] : alarmsOf(context).map(({ type }) => type));
+  return {
+    '/version': () => ({ status: 200, body: { etcdserver: etcdVersion, etcdcluster: '3.6.0' } }),
+    '/health': (query) => {
+      const alarm = alarms().find((type) => !query.getAll('exclude').includes(type));
+      // Liveness probes ask like this. A restart does not help a server that lacks a leader.
+      const isUp = query.get('serializable') === 'true' || isServing(replica);
+      const reason = alarm === undefined ? (isUp ? '' : 'RAFT NO LEADER') : `ALARM ${alarm}`;
+      return { status: reason === '' ? 200 : 503, body: { health: `${reason === ''}`, reason } };
+    },
+    ...checks('/livez', { serializable_read: () => null }),
+    ...checks('/readyz', {
+      data_corruption: () => (alarms().includes('CORRUPT') ? 'alarm activated: CORRUPT' : null),
+      serializable_read: () => null,
+      linearizable_read: () => (isServing(replica) ? null : 'no leader'),
+      // Unlike those of etcd, learners serve clients.
+      non_learner: () => null,
+    }),
+  };
+}
+
+/** A page with all checks, and one for each. @param faults each returns why it fails, or null */
+function checks(path: string, faults: Readonly<Record<string, () => string | null>>): Pages {
+  const pageOf = (names: readonly string[], query: URLSearchParams): Page => {
+    const lines = names.map((name) => {
+      const fault = faults[name]?.() ?? null;
+      return fault === null ? `[+]${name} ok` : `[-]${name} failed: ${fault}`;
+    });
+    if (lines.some((line) => line.startsWith('[-]')))
+      return { status: 503, body: lines.join('\n') };
+    return { status: 200, body: [...(query.has('verbose') ? lines : []), 'ok'].join('\n') };
+  };
+  const all = Object.keys(faults);
+  const pages: Pages = {
+    [path]: (query) =>
+      pageOf(
+        all.filter((name) => !query.getAll('exclude').includes(name)),
+        query,
+      ),
+  };
+  for (const name of all) pages[`${path}/${name}`] = (query) => pageOf([name], query);
+  return pages;
+}

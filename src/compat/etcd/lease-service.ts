@@ -1,0 +1,171 @@
+/**
+ * etcd's Lease service. Its times are in seconds, those of Quorate in milliseconds.
+ */
+
+import { replyOf } from '../../api/base/api.js';
+import type { Handlers } from '../../api/base/guarded-calls.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
+import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
+import type {
+  LeaseDefinition,
+  LeaseKeepAliveResponse,
+  LeaseRequest,
+} from '../../generated/etcdserverpb/lease.js';
+import { GrpcFailure } from '../../grpc/grpc-status.js';
+import type { Call } from '../../grpc/methods.js';
+import { type Need, toUseLease } from '../../machine/commands/auth-commands.js';
+import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
+import { textBytes } from '../../machine/commands/byte-text.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import type { RangeOp } from '../../machine/commands/key-commands.js';
+import type { LeasesListed } from '../../replica/api.js';
+import type { LeaseStatus } from '../../wire/client/client-messages.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+import type { LongRanges } from './long-ranges.js';
+
+/** The shortest time to live that etcd grants with its default settings. */
+const secondsMin = 2;
+
+/** A call receives no more renewals while this many of them wait for the log. */
+const unansweredMax = 1024;
+
+const toHoldLease = ({ ID }: LeaseRequest): Need => [toUseLease(leaseIdOf64(ID))];
+
+/** The methods by their names. */
+export function leaseService(
+  context: EtcdContext,
+  longRanges: LongRanges,
+): Handlers<LeaseDefinition> {
+  const { replica } = context;
+  return {
+    leaseGrant: {
+      rule: () => [],
+      handle: ({ TTL, ID }, call) => {
+        const ttlMillis = Math.max(secondsMin, Number(TTL)) * 1000;
+        if (ttlMillis > leaseTtlMillisMax) throw new GrpcFailure(etcdErrors.leaseTtlTooLarge);
+        const lease = leaseIdOf64(ID) || context.leaseId();
+        const failed = (error: ErrorInfo): void => {
+          call.fail(error.code === 'CONFLICT' ? etcdErrors.leaseExists : etcdError(error));
+        };
+        const done = (): void => {
+          call.reply({ header: context.header(), ID: lease, TTL: ttlMillis / 1000 });
+        };
+        context.execute({ op: 'grantLease', lease, ttlMillis }, call, done, failed);
+      },
+    },
+
+    leaseRevoke: {
+      rule: toHoldLease,
+      handle: ({ ID }, call) => {
+        context.execute({ op: 'revokeLease', lease: leaseIdOf64(ID) }, call, (reply) => {
+          const { revision } = replyOf(reply, 'leaseRevoked');
+          call.reply({ header: context.header(revision) });
+        });
+      },
+    },
+
+    leaseKeepAlive: keepAliveMethod(context),
+
+    leaseTimeToLive: {
+      rule: ({ ID, keys }) => (keys ? [{ access: 'read', lease: leaseIdOf64(ID) }] : []),
+      handle: (request, call) => {
+        const [ID, withKeys] = [leaseIdOf64(request.ID), request.keys];
+        const gone = (): void => call.reply({ header: context.header(), ID, TTL: -1 });
+        const answer = (status: LeaseStatus): void => {
+          const { remainingMillis, ttlMillis, keys, more } = status;
+          const TTL = Math.floor(remainingMillis / 1000);
+          const grantedTTL = Math.floor(ttlMillis / 1000);
+          const summary = { header: context.header(), ID, TTL, grantedTTL };
+          if (!more) return call.reply({ ...summary, keys });
+          // etcd's answer has all keys, also those that one of our own could not hold.
+          longRanges.answer(rangeAround(context, ID), call, {
+            summary: () => summary,
+            part: (page) => ({
+              keys: page.filter(({ lease }) => lease === ID).map(({ key }) => key),
+            }),
+          });
+        };
+        replica.lease({ lease: ID, withKeys }, 'linearizable', (outcome) => {
+          if (!outcome.ok && outcome.error.code === 'LEASE_NOT_FOUND') gone();
+          else orFail(call, answer)(outcome);
+        });
+      },
+    },
+
+    leaseLeases: {
+      rule: () => [{ access: 'read', lease: 'all' }],
+      handle: (_request, call) => {
+        const all: { readonly ID: LeaseId }[] = [];
+        const answer = orFail(call, ({ leases, more }: LeasesListed) => {
+          for (const ID of leases) all.push({ ID });
+          if (more) next(leases.at(-1) ?? 0, 'stale');
+          else call.reply({ header: context.header(), leases: all });
+        });
+        const next = (after: LeaseId, consistency: 'linearizable' | 'stale'): void => {
+          replica.leases({ after, limit: leasesPerCommandMax }, consistency, answer);
+        };
+        next(0, 'linearizable');
+      },
+    },
+  };
+}
+
+function keepAliveMethod(context: EtcdContext): Handlers<LeaseDefinition>['leaseKeepAlive'] {
+  return {
+    rule: toHoldLease,
+    open: (call) => {
+      // The client may stop sending before it has all its answers.
+      let unanswered = 0;
+      let hasEnded = false;
+      const endIfDone = (): void => {
+        if (hasEnded && unanswered === 0) call.end();
+      };
+      return {
+        message: ({ ID }) => {
+          unanswered += 1;
+          if (unanswered === unansweredMax) call.setPaused(true);
+          keepAlive(context, call, leaseIdOf64(ID), () => {
+            unanswered -= 1;
+            if (unanswered === unansweredMax - 1) call.setPaused(false);
+            endIfDone();
+          });
+        },
+        ended: () => {
+          hasEnded = true;
+          endIfDone();
+        },
+        cancelled: () => undefined,
+      };
+    },
+  };
+}
+
+/** A range with the keys of a lease. Unlike the lease's own list, it can be read at a revision. */
+function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
+  const { first, last } = state.leases.keyBounds(lease);
+  const end = keyAfter(textBytes(last)) ?? new Uint8Array(0);
+  return {
+    ...wholeRange({ key: textBytes(first), end }),
+    keysOnly: true,
+    revision: replica.revision,
+  };
+}
+
+/** Renews a lease. Answers with a time to live of 0 seconds if it is gone. */
+function keepAlive(
+  context: EtcdContext,
+  call: Call<LeaseKeepAliveResponse>,
+  ID: LeaseId,
+  answered: () => void,
+): void {
+  // From before the renewal. With a later revision, a client could assume that deleted keys exist.
+  const { revision } = context.replica;
+  const renewed = orFail(call, (reply: Reply) => {
+    const [ttlMillis = 0] = replyOf(reply, 'leasesRenewed').ttls;
+    call.send({ header: context.header(revision), ID, TTL: Math.floor(ttlMillis / 1000) });
+    answered();
+  });
+  context.session.executeRepeatable({ op: 'renewLeases', leases: [ID] }, renewed);
+}

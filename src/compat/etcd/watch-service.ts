@@ -1,0 +1,369 @@
+/**
+ * etcd's Watch service: one call carries many watches.
+ *
+ * Invariants: the revision in a header promises that everything up to it was sent, because clients
+ * resume behind it. The changes of one revision are never split over responses, unless the client
+ * allows it (`fragment`). A watch gets no change that was made after its user lost the permission.
+ * Its memory counts in the account of its client. Source: etcd's file `v3rpc/watch.go`.
+ */
+
+import { denialOf, type Handlers, passOf } from '../../api/base/guarded-calls.js';
+import type { Timer } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type {
+  Event,
+  WatchCreateRequest,
+  WatchDefinition,
+  WatchRequest,
+  WatchResponse,
+} from '../../generated/etcdserverpb/kv.js';
+import type { GrpcError } from '../../grpc/grpc-status.js';
+import { type Call, isFull, type MessageReceiver } from '../../grpc/methods.js';
+import type { Writable } from '../../grpc/protobuf.js';
+import { type Need, toRead } from '../../machine/commands/auth-commands.js';
+import type { ClientWatches, WatchListener } from '../../replica/api.js';
+import type { WatchRow } from '../../wire/client/client-messages.js';
+import { watchedBytes } from '../../wire/client/client-messages.js';
+import type { EtcdContext } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+import { counter, keyRange, keyValue } from './key-requests.js';
+import { WatchResponses } from './watch-responses.js';
+
+type Change = {
+  -readonly [K in keyof Writable<Event>]: Writable<Event>[K];
+};
+
+/** See `EtcdOptions`. */
+const watchBytesDefault = 256 * 1024;
+
+/** Estimated bytes in V8 of a watch without its range, and of an event without its keys. */
+const watchCost = 600;
+const eventCost = 400;
+
+/** The id of responses that concern no single watch. */
+const noWatch = -1;
+
+/** A watch as the client requested it. */
+interface Watch {
+  readonly request: Pick<WatchCreateRequest, 'fragment' | 'progress_notify'>;
+  /** The first revision that it asks for; 0: the next one. */
+  readonly startRevision: number;
+  readonly need: Need;
+  /** Its estimated memory, bytes. */
+  readonly cost: number;
+  /** The revision in the response that created it. No later report may be older. */
+  readonly createdAt: number;
+  /** The revision of the last compaction at that time. The values before it are gone. */
+  readonly compactedAt: number;
+  /** It wants neither puts nor deletes. The store can filter only one kind. */
+  readonly filtersAll: boolean;
+  /** Changes of a revision that is not complete yet. */
+  changes: Change[];
+  /** That revision is too large for one response, and is sent in fragments. */
+  isSplit: boolean;
+  /** It got no event since the last periodic progress report. */
+  isQuiet: boolean;
+}
+
+/** The methods by their names. */
+export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
+  const collectors = new Set<WatchCall>();
+  return {
+    watch: {
+      rule: 'itself',
+      open: (call) => new WatchCall(context, call, collectors),
+    },
+  };
+}
+
+class WatchCall implements MessageReceiver<WatchRequest> {
+  readonly #context: EtcdContext;
+  readonly #call: Call<WatchResponse>;
+  /** The calls of this server that collect a large revision. */
+  readonly #collectors: Set<WatchCall>;
+  readonly #responses: WatchResponses;
+  readonly #watches: ClientWatches;
+  readonly #byId = new Map<number, Watch>();
+  readonly #stopChecks: () => void;
+  /** Watches that a compaction has ended. As in etcd, their ids are in use until a cancel. */
+  readonly #lostIds = new Set<number>();
+  /** The watch that collects a large revision, and the bytes of that. The others wait for it. */
+  #collecting: { readonly id: number; bytes: number } | null = null;
+  #nextId = 0;
+  #looksAgain = false;
+  #progressTimer: Timer | null = null;
+
+  constructor(context: EtcdContext, call: Call<WatchResponse>, collectors: Set<WatchCall>) {
+    this.#context = context;
+    this.#call = call;
+    this.#collectors = collectors;
+    this.#responses = new WatchResponses(call, context.clock);
+    this.#watches = context.replica.watches({
+      mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport()),
+      reported: (id, changes) => this.#changed(id, changes),
+      ended: (id, error) => this.#lost(id, error),
+    });
+    call.onDrained(() => this.#watches.drained());
+    this.#stopChecks = context.replica.onAuthChanged(() => this.#checkAll());
+  }
+
+  message(request: WatchRequest): void {
+    if (request.create_request !== undefined) this.#createWhenCurrent(request.create_request);
+    else if (request.cancel_request !== undefined) this.#cancel(request.cancel_request.watch_id);
+    else if (request.progress_request !== undefined) this.#progress();
+  }
+
+  /** The client sends nothing more, but still listens. */
+  ended(): void {}
+
+  cancelled(): void {
+    this.#progressTimer?.cancel();
+    this.#watches.stop();
+    this.#stopChecks();
+    for (const id of [...this.#byId.keys(), ...this.#lostIds]) this.#forget(id);
+  }
+
+  /** Frees the id and the memory of a watch. @returns false if the id was not in use. */
+  #forget(id: number): boolean {
+    const watch = this.#byId.get(id);
+    if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return false;
+    this.#call.account?.keep(-(watch?.cost ?? watchCost));
+    this.#collected(id);
+    return true;
+  }
+
+  #checkAll(): void {
+    for (const [id, { need }] of this.#byId) {
+      const denial = denialOf(this.#call, need);
+      if (denial === null) continue;
+      this.#forget(id);
+      this.#watches.cancel(id);
+      // Without a revision, because the watch may have been behind.
+      const header = this.#context.header(0);
+      this.#responses.send({
+        header,
+        watch_id: id,
+        canceled: true,
+        cancel_reason: reasonOf(denial),
+      });
+    }
+  }
+
+  #mayReport(): boolean {
+    return !isFull(this.#call, this.#context.options.watchBytesMax ?? watchBytesDefault);
+  }
+
+  #changed(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
+    const watch = this.#byId.get(id);
+    if (watch === undefined || watch.filtersAll) return;
+    watch.isQuiet = false;
+    const isFirst = revision === watch.compactedAt;
+    const known = watch.changes.length;
+    addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
+    // Go's client joins fragments even if it has not asked for them.
+    const isTooLarge = (this.#collecting?.bytes ?? 0) > this.#context.options.responseBytesMax;
+    watch.isSplit = more && (watch.isSplit || watch.request.fragment || isTooLarge);
+    if (more && !watch.isSplit) return this.#collect(id, rows, watch.changes.length - known);
+    this.#collected(id);
+    const events = watch.changes;
+    // The previous value of the last change may come with the next part.
+    watch.changes = more ? events.splice(-1) : [];
+    if (events.length === 0 && more) return;
+    const header = this.#context.header(revision);
+    if (revision <= watch.createdAt && !more) this.#responses.join(id, header, events);
+    else this.#responses.send({ header, watch_id: id, events, fragment: more });
+  }
+
+  /** Counts rows that wait for the rest of their revision, and the events that they have added.
+   * Above the limit, the client must come again later. A single call may exceed it, or it would
+   * never get its revision. */
+  #collect(id: number, rows: readonly WatchRow[], events: number): void {
+    const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), events * eventCost);
+    this.#collecting ??= { id, bytes: 0 };
+    this.#collecting.bytes += bytes;
+    const { account } = this.#call;
+    const fits = this.#collectors.add(this).size === 1 || account?.mayExceed(bytes) !== false;
+    account?.hold(bytes);
+    if (!fits) this.#sendAway(etcdErrors.tooManyEvents);
+  }
+
+  /** If this watch has collected a revision, the others go on. */
+  #collected(id: number): void {
+    if (this.#collecting?.id !== id) return;
+    this.#call.account?.hold(-this.#collecting.bytes);
+    this.#collectors.delete(this);
+    this.#collecting = null;
+    this.#watches.drained();
+  }
+
+  /** The changes that the watch needs were compacted. */
+  #lost(id: number, error: ErrorInfo): void {
+    const cost = this.#byId.get(id)?.cost ?? watchCost;
+    this.#call.account?.keep(watchCost - cost);
+    this.#byId.delete(id);
+    this.#collected(id);
+    this.#lostIds.add(id);
+    // Without a revision, because nothing was sent up to one.
+    const header = this.#context.header(0);
+    const compact_revision = error.expected ?? 0;
+    this.#responses.send({ header, watch_id: id, canceled: true, compact_revision });
+  }
+
+  /** A watch from now on must begin behind all that its client has written here. */
+  #createWhenCurrent(request: WatchCreateRequest): void {
+    const { local } = this.#context;
+    if (local.isCurrent) return this.#create(request);
+    this.#call.setPaused(true);
+    local.catchUp((error) => {
+      if (error !== null) return this.#sendAway();
+      if (!this.#call.isOver) this.#create(request);
+      this.#call.setPaused(false);
+    });
+  }
+
+  /** Clients give up a watch that is refused, but repeat a failed call at another server. */
+  #sendAway(error: GrpcError = etcdErrors.stopped): void {
+    this.cancelled();
+    this.#call.fail(error);
+  }
+
+  #create(request: WatchCreateRequest): void {
+    const { revision } = this.#context.replica;
+    const header = this.#context.header(revision);
+    const refuse = (cancel_reason: string): void => {
+      const outcome = { created: true, canceled: true, cancel_reason };
+      this.#responses.send({ header, watch_id: noWatch, ...outcome });
+    };
+    if (request.start_revision < 0) {
+      refuse(etcdErrors.compacted.message);
+      return;
+    }
+    const cost = watchCost + 2 * (request.key.length + request.range_end.length);
+    if (this.#call.account?.mayKeep(cost) === false) {
+      refuse('quorate: this server has too many watches: cancel some, or use another server');
+      return;
+    }
+    // The first possible key: no key has this name, but all come after it. The copies let go of
+    // the buffer that the request came in.
+    const key = Uint8Array.from(request.key.length === 0 ? [0] : request.key);
+    const range = keyRange(key, Uint8Array.from(request.range_end));
+    const need = [toRead(range)];
+    const denial = denialOf(this.#call, need);
+    const [{ gate }, pass] = [this.#context, passOf(this.#call)];
+    if (denial !== null) return refuse(reasonOf(gate.decide(pass, 'Watch', denial) ?? denial));
+    const excess = gate.limits.watchFault(pass, this.#watches);
+    if (excess !== null) return refuse(`quorate: ${excess.message}`);
+    const startRevision = counter(request.start_revision) || revision + 1;
+    const [noPuts, noDeletes] = [request.filters.includes(0), request.filters.includes(1)];
+    if (range.end === range.key) {
+      refuse('mvcc: watcher range is empty');
+      return;
+    }
+    if (this.#isInUse(request.watch_id) && request.watch_id !== 0) {
+      refuse('mvcc: duplicate watch ID provided on the WatchStream');
+      return;
+    }
+    const id = request.watch_id === 0 ? this.#freeId() : request.watch_id;
+    const error = this.#watches.watch(id, {
+      ...range,
+      revision: startRevision,
+      only: noPuts ? 'delete' : noDeletes ? 'put' : null,
+      previous: request.prev_kv,
+    });
+    // The request is valid, so only this server cannot serve it now.
+    if (error !== null) return this.#sendAway();
+    const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
+    const { fragment, progress_notify } = request;
+    this.#call.account?.keep(cost);
+    this.#byId.set(id, {
+      request: { fragment, progress_notify },
+      startRevision: counter(request.start_revision),
+      need,
+      cost,
+      createdAt: revision,
+      compactedAt,
+      filtersAll: noPuts && noDeletes,
+      changes: [],
+      isSplit: false,
+      isQuiet: true,
+    });
+    this.#responses.send({ header, watch_id: id, created: true });
+    if (request.progress_notify && this.#progressTimer === null) this.#reportLater();
+  }
+
+  #isInUse(id: number): boolean {
+    return this.#byId.has(id) || this.#lostIds.has(id);
+  }
+
+  #freeId(): number {
+    while (this.#isInUse(this.#nextId)) this.#nextId += 1;
+    return this.#nextId++;
+  }
+
+  #cancel(id: number): void {
+    if (!this.#forget(id)) return;
+    this.#watches.cancel(id);
+    this.#responses.send({ header: this.#context.header(), watch_id: id, canceled: true });
+  }
+
+  /** Answers if all watches are up to date. Otherwise the client asks again. */
+  #progress(isFirstLook = true): void {
+    const { revision, isUpToDate } = this.#position();
+    if (this.#byId.size === 0) return;
+    if ([...this.#byId].every(isUpToDate)) {
+      this.#responses.send({ header: this.#context.header(revision), watch_id: noWatch });
+    } else if (isFirstLook && !this.#looksAgain) {
+      // A new watch is up to date at once in etcd, but here only at the end of this turn.
+      this.#looksAgain = true;
+      this.#context.clock.afterTurn(() => {
+        this.#looksAgain = false;
+        if (!this.#call.isOver) this.#progress(false);
+      });
+    }
+  }
+
+  /** Regularly reports the progress to watches that have asked for it, unless they get events. */
+  #reportLater(): void {
+    const { clock, options } = this.#context;
+    this.#progressTimer = clock.after(options.progressMillis, () => {
+      const { revision, isUpToDate } = this.#position();
+      const header = this.#context.header(revision);
+      const mayReport = this.#mayReport();
+      for (const [id, watch] of this.#byId) {
+        const isDue = watch.request.progress_notify && watch.isQuiet && mayReport;
+        if (isDue && isUpToDate([id, watch])) this.#responses.send({ header, watch_id: id });
+        watch.isQuiet = true;
+      }
+      if (!this.#call.isOver) this.#reportLater();
+    });
+  }
+
+  /** The revision up to which events were sent, and whether a watch may be told so. */
+  #position(): { revision: number; isUpToDate: (watch: [number, Watch]) => boolean } {
+    const progress = this.#watches.progress();
+    const { revision } = progress;
+    const behind = new Set(progress.behind);
+    return {
+      revision,
+      isUpToDate: ([id, { startRevision, createdAt }]) =>
+        !behind.has(id) && revision >= Math.max(startRevision, createdAt),
+    };
+  }
+}
+
+/** A denial as Go prints the status of a call. Clients compare the text. */
+function reasonOf(denial: ErrorInfo): string {
+  const names = { UNAUTHENTICATED: 'InvalidArgument', LOGIN_EXPIRED: 'Unauthenticated' };
+  const name = names[denial.code as keyof typeof names] ?? 'PermissionDenied';
+  return `rpc error: code = ${name} desc = ${etcdError(denial).message}`;
+}
+
+function addChanges(changes: Change[], rows: readonly WatchRow[]): void {
+  for (const { kind, pair } of rows) {
+    const last = changes.at(-1);
+    if (kind === 'put') changes.push({ kv: keyValue(pair) });
+    else if (kind === 'previous') {
+      if (last !== undefined) last.prev_kv = keyValue(pair);
+    } else changes.push({ type: 1, kv: { key: pair.key, mod_revision: pair.modRevision } });
+  }
+}

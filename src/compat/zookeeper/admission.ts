@@ -1,0 +1,71 @@
+/**
+ * Decides when one connection may read and answer its requests, by its account in the memory for
+ * clients. Source: docs/adr/0133.
+ *
+ * Invariant: a large request is read only after a login, and when its memory is reserved.
+ */
+
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
+import { WireError } from '../../encoding/wire-error.js';
+import type { ZooKeeperAccess } from './access.js';
+import type { JuteReader } from './jute.js';
+import { opCode } from './requests.js';
+
+/** Java's client restores its watches before SASL, in frames of 128 KiB and one more path. */
+const setWatchesBytesMax = 256 * 1024;
+
+/** The memory of one connection. Each method that returns false calls `wake` when there is room. */
+export class Admission {
+  readonly account: Account;
+  readonly #access: ZooKeeperAccess;
+  readonly #wake: () => void;
+  /** The length of the incomplete request that has its memory. */
+  #reservedBytes = 0;
+  #heldBytes = 0;
+  #stopWaiting: (() => void) | null = null;
+
+  constructor(account: Account, access: ZooKeeperAccess, wake: () => void) {
+    this.account = account;
+    this.#access = access;
+    this.#wake = wake;
+  }
+
+  /** Whether the connection may hold this many more bytes. */
+  hasRoom(bytes: number): boolean {
+    const { account } = this;
+    if (!account.isAuthenticated && this.#access.isLoggedIn) account.authenticate();
+    if (account.hasRoom(bytes)) return true;
+    this.#stopWaiting?.();
+    this.#stopWaiting = account.wait(bytes, this.#wake);
+    return false;
+  }
+
+  /** Whether the next request may be read. @throws WireError if it is too large before a login */
+  mayRead(input: JuteReader): boolean {
+    const length = input.nextLength ?? 0;
+    const missing = 4 + length - input.waiting;
+    if (this.#reservedBytes > 0) {
+      if (missing <= 0) this.#reservedBytes = 0;
+      return true;
+    }
+    if (length <= smallMessageBytes) return input.waiting === 0 || this.hasRoom(0);
+    if (!this.#access.isLoggedIn) {
+      const code = input.nextCode;
+      if (code === null) return true;
+      const restores = code === opCode.setWatches || code === opCode.setWatches2;
+      if (!restores || length > setWatchesBytesMax) {
+        throw new WireError(`a request of ${length} bytes without a login`);
+      }
+    }
+    if (!this.hasRoom(Math.max(0, missing))) return false;
+    if (missing > 0) this.#reservedBytes = length;
+    return true;
+  }
+
+  /** Reports what the connection holds: its unread input, and all else. */
+  holds(inputBytes: number, otherBytes: number): void {
+    const bytes = Math.max(inputBytes, this.#reservedBytes) + otherBytes;
+    this.account.hold(bytes - this.#heldBytes);
+    this.#heldBytes = bytes;
+  }
+}

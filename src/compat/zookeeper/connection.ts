@@ -1,0 +1,597 @@
+/**
+ * The connection of one ZooKeeper client. Its writes go to the log without waiting for each other,
+ * and the machine reports each result while it applies the entry. Reads are answered from this
+ * server's tree, at once unless an earlier request is still open. Source: docs/adr/0081.
+ *
+ * Invariants:
+ *  - Replies have the order of the requests. Only pings overtake.
+ *  - A read sees all earlier writes of its connection, and none of the later ones.
+ *  - An event is sent before any reply that shows its change.
+ *  - Nothing is sent unless the session is certain to be alive, except in read-only mode.
+ *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
+ */
+
+import type { Gate } from '../../api/base/authorizer.js';
+import type { Account } from '../../base/client-memory.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { RequestMeter } from '../../base/meters.js';
+import { WireError } from '../../encoding/wire-error.js';
+import {
+  type Identity,
+  type ZkError,
+  type ZnodeRequest,
+  zkError,
+} from '../../machine/commands/znode-commands.js';
+import { withIdentities } from '../../machine/znodes/acl.js';
+import type { Znode } from '../../machine/znodes/znode.js';
+import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
+import { isPassword, passwordBytes, type ZnodeBook } from '../../machine/znodes/znodes.js';
+import { ZooKeeperAccess } from './access.js';
+import { Admission } from './admission.js';
+import { Authentication } from './authentication.js';
+import { JuteReader, type JuteWriter, WriterFull } from './jute.js';
+import { type Open, OpenRequests } from './open-requests.js';
+import { type LongLists, Output } from './output.js';
+import {
+  answerBytes,
+  answerRead,
+  isHeavy,
+  isLongList,
+  multiReadBytesMax,
+  type Reader,
+} from './reads.js';
+import { type Renewals, type Renewed, renewed } from './renewals.js';
+import { beginReply, writeConnected, writeWritten } from './replies.js';
+import {
+  type Connect,
+  opCode,
+  type Proof,
+  type Read,
+  readConnect,
+  readRequest,
+  type Write,
+} from './requests.js';
+import { Traffic } from './traffic.js';
+import type { Watches } from './watches.js';
+import type { WriteBatches } from './write-batches.js';
+import {
+  type ByteSocket,
+  closeSoon,
+  type ZooKeeperClient,
+  type ZooKeeperDeps,
+  type ZooKeeperSettings,
+} from './zookeeper-ports.js';
+
+/** Why connections are closed when a snapshot replaces their tree. */
+export const outdatedReason = 'this server installs a snapshot';
+
+/** How long a connection may take to get its session, milliseconds. */
+const connectMillisMax = 10_000;
+
+/** The longest first frame, bytes. It has 45 with a password of the usual length. */
+const connectBytesMax = 256;
+
+/** Estimated bytes of an open request in V8, without its frame. */
+const requestCost = 300;
+
+/** The shortest `delete` in a `multi`, bytes. */
+const deleteBytes = 19;
+
+/** One connection, or all that have events, may block the event loop this long, milliseconds. */
+export const sliceMillis = 4;
+
+/** Reads of one node between two checks of the clock. */
+const readsBetweenLooks = 64;
+
+const opNames = new Map<number, string>(Object.entries(opCode).map(([name, code]) => [code, name]));
+
+const refused: Read = { kind: 'known', error: zkError.noAuth };
+
+/** What the connections of one tree share. */
+export interface ConnectionHost {
+  readonly settings: ZooKeeperSettings;
+  readonly deps: ZooKeeperDeps;
+  readonly gate: Gate;
+  readonly book: ZnodeBook;
+  /** Whether a snapshot replaces `book`, whose rows cannot be read any more. */
+  readonly isOutdated: boolean;
+  readonly watches: Watches;
+  readonly lists: LongLists;
+  readonly batches: WriteBatches;
+  readonly renewals: Renewals;
+  readonly traffic: Traffic;
+  /** Whether there has been no leader for longer than a failover takes. */
+  readonly isCutOff: boolean;
+  /** The meter of an operation, by its name. */
+  meterOf(operation: string): RequestMeter;
+  /** Calls `work` after this turn of the event loop. */
+  schedule(connection: Connection): void;
+  /** A client was refused because it has seen this zxid, which the cluster has not reached. */
+  fromElsewhere(remoteAddress: string, zxid: number): void;
+  closed(connection: Connection): void;
+}
+
+/** A request as it was read. */
+interface Arrived extends Pick<Open, 'xid' | 'code' | 'bytes' | 'cameAt'> {
+  readonly operation: string;
+  readonly read: ReturnType<typeof readRequest>;
+}
+
+/** `ending`: no more requests are read, and it closes after the last reply. */
+type Phase = 'new' | 'connecting' | 'serving' | 'readOnly' | 'ending' | 'closed';
+
+const errorNames = new Map(Object.entries(zkError).map(([name, code]) => [code, name]));
+
+function errorName(error: ZkError): string | null {
+  return error === zkError.none ? null : (errorNames.get(error) as string);
+}
+
+/** Serves one ZooKeeper client, and replies in the order of its requests. */
+export class Connection implements Reader, Renewed {
+  readonly host: ConnectionHost;
+  readonly client: ZooKeeperClient;
+  readonly access: ZooKeeperAccess;
+  /** See `ZnodeWrite`. */
+  readonly attachment: number;
+  readonly output: Output;
+  readonly out: JuteWriter;
+  readonly watched = new Set<string>();
+  readonly traffic = new Traffic();
+  /** When it was accepted, milliseconds since 1970. */
+  readonly establishedAt: number;
+  session: LeaseId = 0;
+  timeoutMillis = 0;
+  identities: readonly Identity[];
+  aliveUntil: number;
+  readonly account: Account;
+  readonly #admission: Admission;
+  readonly #socket: ByteSocket;
+  readonly #in = new JuteReader();
+  readonly #open = new OpenRequests();
+  readonly #authentication: Authentication;
+  #phase: Phase = 'new';
+  #connect: (Connect & { readonly sentAt: number }) | null = null;
+  #sequence = 0;
+  /** The last open request is a read that can take long, or has no memory for its answer. */
+  #isLastHeavy = false;
+  #isPaused = false;
+  /** A password or a permission is being checked. Later requests must wait. */
+  #isChecking = false;
+  /** Its user has sent too many requests. */
+  #isDelayed = false;
+
+  constructor(
+    socket: ByteSocket,
+    client: ZooKeeperClient,
+    attachment: number,
+    host: ConnectionHost,
+  ) {
+    this.host = host;
+    this.#socket = socket;
+    this.output = new Output(socket, host.lists);
+    this.out = this.output.writer;
+    this.client = client;
+    this.attachment = attachment;
+    this.identities = client.identities;
+    this.access = new ZooKeeperAccess(host.gate, client);
+    this.account = host.deps.memory.open(() => this.close('it holds memory without progress'));
+    this.#admission = new Admission(this.account, this.access, this.#wake);
+    this.#authentication = new Authentication(host.deps, this.access);
+    this.establishedAt = Math.floor(host.deps.clock.wallMillis());
+    this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
+    socket.on('close', () => this.close('the client has left'));
+    socket.on('drain', () => {
+      this.account.progress(this.output.drained());
+      this.work();
+    });
+  }
+
+  /** Requests without a reply. */
+  get outstanding(): number {
+    return this.#open.length;
+  }
+
+  get isReadOnly(): boolean {
+    return this.#phase === 'readOnly';
+  }
+
+  received(bytes: Uint8Array): void {
+    if (this.#phase === 'closed' || this.#phase === 'ending') return;
+    this.#in.push(bytes);
+    if (!this.output.isBlocked) this.account.progress(bytes.length);
+    this.work();
+  }
+
+  /** Ends the connection at once. Its session stays. */
+  close(reason: string): void {
+    if (this.#end(reason)) this.#socket.destroy();
+  }
+
+  /** Reads and answers what it can, and sends the result. */
+  work(): void {
+    if (this.#phase === 'closed') return;
+    if (this.host.isOutdated) return this.close(outdatedReason);
+    const now = this.host.deps.clock.monotonicMillis();
+    if (now >= this.aliveUntil) return this.close('its session may have expired');
+    try {
+      const isPaused = !this.#readRequests(now);
+      if (isPaused && !this.#isPaused) this.#socket.pause();
+      else if (!isPaused && this.#isPaused) this.#socket.resume();
+      this.#isPaused = isPaused;
+      this.#flush();
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#account();
+  }
+
+  notify(frame: Uint8Array): void {
+    // An event cannot wait.
+    if (this.output.isBlocked && !this.account.mayExceed(frame.length)) {
+      return this.close('it does not read its events');
+    }
+    try {
+      this.out.raw(frame);
+      this.#sent();
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#later();
+  }
+
+  /** The machine has given this connection its session. */
+  connected({ id, password }: Readonly<ZnodeSession>, timeoutMillis: number): void {
+    this.session = id;
+    this.timeoutMillis = timeoutMillis;
+    this.aliveUntil = 0;
+    renewed(this, this.#connect?.sentAt ?? 0, timeoutMillis);
+    this.#welcome('serving', password);
+    this.#later();
+  }
+
+  /** Its session has ended. */
+  ended(): void {
+    const last = this.#open.last()?.request;
+    const isExpected = last?.kind === 'write' && last.code === opCode.closeSession;
+    if (!isExpected) this.close('its session has ended');
+  }
+
+  /** The machine has applied or refused the first open write. */
+  written(error: ZkError, nodes: readonly Znode[]): void {
+    if (this.#phase === 'connecting') return this.#refused(error);
+    if (error === zkError.sessionExpired || error === zkError.sessionMoved) {
+      return this.close('its session has ended or moved');
+    }
+    try {
+      const open = this.#open.shift();
+      const { xid, request, cameAt, meter, begun, audited } = open;
+      audited?.(errorName(error) ?? 'ok');
+      const write = request as Write;
+      writeWritten(this.out, write, { xid, zxid: this.host.book.zxid, error, nodes });
+      this.#sent();
+      const millis = this.host.deps.clock.monotonicMillis() - cameAt;
+      for (const traffic of [this.traffic, this.host.traffic]) traffic.time(millis);
+      this.traffic.answered(open, this.host.book.zxid, millis);
+      meter.end(begun, errorName(error));
+      if (write.request.op === 'auth') {
+        this.identities = this.host.book.sessions.get(this.session)?.identities ?? [];
+        if (error !== zkError.none) this.#phase = 'ending';
+      }
+      this.#answerOpenReads();
+    } catch (fault) {
+      this.#failed(fault);
+    }
+    this.#later();
+  }
+
+  /** @returns whether it waits for more bytes. */
+  #readRequests(now: number): boolean {
+    this.#answerOpenReads();
+    for (let count = 1; this.#mayRead(); count++) {
+      this.#checkLength();
+      if (!this.#admission.mayRead(this.#in)) return false;
+      if (!this.#nextFrame()) return true;
+      if (this.#phase === 'new') {
+        this.#begin(readConnect(this.#in), now);
+        continue;
+      }
+      if (count === 1) this.#heard(now);
+      const isLight = this.#request(now);
+      this.#account();
+      if (isLight && count % readsBetweenLooks !== 0) continue;
+      if (this.host.deps.clock.monotonicMillis() - now < sliceMillis) continue;
+      this.host.schedule(this);
+      return false;
+    }
+    // A client that waits for its session sends nothing, and only a reader notices that it leaves.
+    return this.#phase === 'connecting' && this.#in.waiting === 0;
+  }
+
+  #checkLength(): void {
+    const { settings } = this.host;
+    const length = this.#in.nextLength ?? 0;
+    if (length > (this.#phase === 'new' ? connectBytesMax : settings.requestBytesMax)) {
+      throw new WireError(`a request of ${length} bytes`);
+    }
+  }
+
+  /** Moves to the next request. @returns false if it is not complete. */
+  #nextFrame(): boolean {
+    if (!this.#in.nextFrame()) return false;
+    this.traffic.received += 1;
+    this.host.traffic.received += 1;
+    return true;
+  }
+
+  #heard(now: number): void {
+    if (this.isReadOnly) this.aliveUntil = now + this.timeoutMillis;
+    else this.host.renewals.heard(this, now);
+  }
+
+  #mayRead(): boolean {
+    const phase = this.#phase;
+    if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
+    if (this.#isChecking || this.#isDelayed) return false;
+    if (this.#open.isFull) return false;
+    // Many such reads between two writes would block the machine.
+    if (this.#isLastHeavy && this.#open.length > 0) return false;
+    return !this.output.isBusy && !this.host.batches.isBusy;
+  }
+
+  #begin(connect: Connect, now: number): void {
+    const { settings, deps, isCutOff } = this.host;
+    const { lastZxid, session } = connect;
+    // The copy lets go of the buffer that the request came in.
+    const given = Uint8Array.from(connect.password);
+    const password = session === 0 ? deps.randomBytes(passwordBytes) : given;
+    const asked = Math.max(connect.timeoutMillis, settings.timeoutMillisMin);
+    const timeoutMillis = Math.min(asked, settings.timeoutMillisMax);
+    this.#connect = { ...connect, password, timeoutMillis, sentAt: now };
+    this.session = session;
+    if (isCutOff) return this.#beginReadOnly(this.#connect, now);
+    this.#phase = 'connecting';
+    const { identities } = this;
+    this.#submit({ op: 'connect', password, timeoutMillis, lastZxid, identities }, connectBytesMax);
+  }
+
+  /** A session that begins here exists only in this server. */
+  #beginReadOnly({ mayBeReadOnly, lastZxid, password, timeoutMillis }: Connect, now: number): void {
+    const { book } = this.host;
+    const known = book.sessions.get(this.session);
+    const isForeign = known !== undefined && !isPassword(known, password);
+    if (mayBeReadOnly !== true || lastZxid > book.zxid || isForeign || this.access.isUnsure) {
+      return this.close('this server has no leader');
+    }
+    this.session ||= this.attachment;
+    this.timeoutMillis = timeoutMillis;
+    this.aliveUntil = now + timeoutMillis;
+    this.#welcome('readOnly', password);
+  }
+
+  #refused(error: ZkError): void {
+    if (error === zkError.connectionLoss) {
+      this.host.fromElsewhere(this.client.remoteAddress, this.#connect?.lastZxid ?? 0);
+    }
+    if (error !== zkError.sessionExpired) return this.close(`no session: error ${error}`);
+    this.session = 0;
+    this.#welcome('ending', new Uint8Array(passwordBytes));
+    this.#later();
+  }
+
+  #welcome(phase: Phase, password: Uint8Array): void {
+    const isReadOnly = this.#connect?.mayBeReadOnly === null ? null : phase === 'readOnly';
+    const { session: id, timeoutMillis } = this;
+    this.#phase = phase;
+    writeConnected(this.out, { timeoutMillis, id, password, isReadOnly });
+    this.#sent();
+  }
+
+  /** Handles the current frame. @returns false if that may have taken long. */
+  #request(cameAt: number): boolean {
+    const bytes = requestCost + this.#in.remaining;
+    const [xid, code] = [this.#in.int(), this.#in.int()];
+    if (code === opCode.ping) {
+      const pingXid = -2;
+      beginReply(this.out, pingXid, this.host.book.zxid, zkError.none);
+      this.out.endFrame();
+      this.#sent();
+      return true;
+    }
+    const read = readRequest(code, this.#in);
+    const operation = opNames.get(code) ?? 'unknown';
+    const request = this.access.decide(operation) === null ? this.#prepare(read) : refused;
+    const arrived = { xid, code, bytes, cameAt, operation, read };
+    if (request.kind !== 'write' || this.access.firstDenied(request.request) < 0) {
+      return this.#serve(arrived, request);
+    }
+    // The permission may be newer than the state of this server.
+    this.#isChecking = true;
+    this.host.gate.catchUp(
+      this.#checked(() => {
+        const at = this.access.firstDenied(request.request);
+        if (at >= 0) this.access.audited(operation, request.request)?.('noAuth');
+        this.#serve(arrived, at < 0 ? request : { kind: 'denied', write: request, at });
+      }),
+    );
+    return true;
+  }
+
+  /** Answers a request, or adds it to the open ones. @returns see `#request` */
+  #serve(arrived: Arrived, request: Read | Write): boolean {
+    const { xid, code, bytes, cameAt, operation, read } = arrived;
+    const { tree } = this.host.book;
+    const error = request.kind === 'known' ? request.error : zkError.none;
+    const isLast = error === zkError.authFailed || error === zkError.unimplemented;
+    if (isLast || code === opCode.closeSession) this.#phase = 'ending';
+    const meter = this.host.meterOf(operation);
+    const audited =
+      request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
+    const begun = meter.begin();
+    const open = { xid, code, request, bytes, reservedBytes: 0, cameAt, meter, begun, audited };
+    this.#delay(this.access.delay());
+    this.#isLastHeavy = request.kind !== 'write' && isHeavy(tree, request);
+    if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request, 0)) {
+      this.#answer(open, request);
+      // In read-only mode, a proof is no write.
+      if (read.kind === 'auth' && !isLast) this.#logIn(read, () => undefined);
+      return request.kind === 'node' && !this.#isLastHeavy;
+    }
+    if (request.kind !== 'write' && !this.#isLastHeavy) {
+      // If a write follows, its answer cannot wait for memory.
+      const wanted = answerBytes(tree, request, this.#open.writtenBytes);
+      if (this.account.hasRoom(wanted)) open.reservedBytes = wanted;
+      else this.#isLastHeavy = true;
+    }
+    this.#open.push(open);
+    if (request.kind !== 'write') return true;
+    this.#sequence += 1;
+    if (read.kind !== 'auth' || !this.#logIn(read, () => this.#submit(request.request, bytes))) {
+      this.#submit(request.request, bytes);
+    }
+    return true;
+  }
+
+  /** Reads no further request for this time, milliseconds. */
+  #delay(millis: number): void {
+    if (millis === 0) return;
+    this.#isDelayed = true;
+    this.host.deps.clock.after(millis, () => {
+      this.#isDelayed = false;
+      this.work();
+    });
+  }
+
+  /** Calls `then` when the password is checked. @returns false: the proof has none to check */
+  #logIn(proof: Proof, then: () => void): boolean {
+    this.#isChecking = this.access.logIn(proof, this.#checked(then));
+    return this.#isChecking;
+  }
+
+  /** Makes the function that ends a check. After an error, the client should try another server. */
+  #checked(then: () => void): (error: ErrorInfo | null) => void {
+    return (error) => {
+      // The machine may be applying an entry now.
+      this.host.deps.clock.afterTurn(() => {
+        this.#isChecking = false;
+        if (error !== null) return this.close(error.message);
+        if (this.host.isOutdated) return this.close(outdatedReason);
+        try {
+          if (this.#phase !== 'closed') then();
+        } catch (thrown) {
+          this.#failed(thrown);
+        }
+        this.work();
+      });
+    };
+  }
+
+  /** Verifies proofs. In read-only mode it also replaces writes by their answers. */
+  #prepare(read: ReturnType<typeof readRequest>): Read | Write {
+    const isProof = read.kind === 'auth' || read.kind === 'sasl';
+    const checked = isProof ? this.#authentication.check(read, this.client.identities) : read;
+    if (checked.kind !== 'write' || !this.isReadOnly) return checked;
+    const { request, token } = checked;
+    if (request.op === 'close') return { kind: 'known', error: zkError.none };
+    if (request.op !== 'auth') return { kind: 'known', error: zkError.notReadOnly };
+    const identities = withIdentities(this.identities, request.identities);
+    if (identities === null) return { kind: 'known', error: zkError.authFailed };
+    this.identities = identities;
+    return { kind: 'known', error: zkError.none, ...(token && { token }) };
+  }
+
+  /** Sends a write to the log. Without a login that is only one for a session, and it may wait. */
+  #submit(request: ZnodeRequest, bytes: number): void {
+    const millis = request.op === 'close' ? 0 : this.access.sessionDelay(bytes);
+    if (millis === null) return this.close('too many sessions begin without a login');
+    if (millis === 0) return this.#propose(request, bytes);
+    const checked = this.#checked(() => this.#propose(request, bytes));
+    this.#isChecking = true;
+    this.host.deps.clock.after(millis, () => checked(null));
+  }
+
+  #propose(asked: ZnodeRequest, bytes: number): void {
+    const { session, attachment } = this;
+    const { batches, book } = this.host;
+    const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
+    const request = caller === undefined ? asked : { ...asked, caller };
+    // Sessions with many ephemeral nodes must not end in one command.
+    const deleted = request.op === 'close' ? book.tree.ephemerals.loadOf(session) : 0;
+    const write = { session, attachment, sequence: this.#sequence, request };
+    batches.add(write, bytes + deleted * deleteBytes);
+  }
+
+  /** Answers the reads before the first open write. If there is one, they cannot wait for a slow
+   * client: they must not see that write. */
+  #answerOpenReads(): void {
+    while (this.#open.writes > 0 || !this.output.isBusy) {
+      const { request, reservedBytes = 0 } = this.#open.at(0) ?? {};
+      if (request === undefined || request.kind === 'write') return;
+      if (this.#open.writes === 0 && !this.#mayAnswer(request, reservedBytes)) return;
+      this.#answer(this.#open.shift(), request);
+      this.#account();
+    }
+  }
+
+  /** False: the read must wait for memory, or until another long list has ended. */
+  #mayAnswer(read: Read, reservedBytes: number): boolean {
+    const { book, lists } = this.host;
+    // The first check saves a look at the tree.
+    const hasPlenty = this.account.hasRoom(multiReadBytesMax);
+    const missing = hasPlenty ? 0 : answerBytes(book.tree, read) - reservedBytes;
+    if (missing > 0 && !this.#admission.hasRoom(missing)) return false;
+    return !isLongList(book.tree, read) || lists.mayBegin(this.#wake);
+  }
+
+  readonly #wake = (): void => this.host.schedule(this);
+
+  #answer(open: Open, read: Read): void {
+    open.meter.end(open.begun, errorName(answerRead(this, open.xid, read)));
+    this.#sent();
+    this.traffic.answered(open, this.host.book.zxid, 0);
+  }
+
+  #sent(): void {
+    this.traffic.sent += 1;
+    this.host.traffic.sent += 1;
+  }
+
+  #flush(): void {
+    if (this.#phase === 'closed') return;
+    if (this.output.flush()) this.host.schedule(this);
+    if (this.#phase !== 'ending' || this.#open.length > 0 || !this.output.isEmpty) return;
+    if (this.#end('it has its last reply')) closeSoon(this.#socket, this.host.deps.clock);
+  }
+
+  #later(): void {
+    this.host.schedule(this);
+    this.#account();
+  }
+
+  #account(): void {
+    this.#admission.holds(this.#in.waiting, this.output.heldBytes + this.#open.heldBytes);
+  }
+
+  /** An error in our code ends only the connection, not the server. */
+  #failed(error: unknown): void {
+    if (error instanceof WriterFull) return this.close(`${error.message} wait for the client`);
+    if (error instanceof WireError) return this.close(error.message);
+    this.host.deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+    this.close('an internal error');
+  }
+
+  /** @returns false if it had ended before. */
+  #end(reason: string): boolean {
+    if (this.#phase === 'closed') return false;
+    this.#phase = 'closed';
+    const { deps, watches } = this.host;
+    deps.log.debug({ client: this.client.remoteAddress, reason }, 'ZooKeeper client gone');
+    // These writes may still be applied.
+    for (let at = 0; at < this.#open.length; at++) this.#open.at(at)?.audited?.('unknown');
+    watches.removeAll(this);
+    this.output.close();
+    this.host.closed(this);
+    this.account.close();
+    return true;
+  }
+}

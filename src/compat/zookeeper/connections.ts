@@ -1,0 +1,243 @@
+/**
+ * All connections that use one tree. It passes on what the machine reports, sends the output of the
+ * connections in slices, and closes those that this server can no longer serve.
+ */
+
+import type { Gate } from '../../api/base/authorizer.js';
+import type { ServerSession } from '../../api/base/server-session.js';
+import type { Timer } from '../../base/clock.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { RequestMeter } from '../../base/meters.js';
+import { utf8Bytes } from '../../base/utf8.js';
+import type { ZkError, ZnodeWrite } from '../../machine/commands/znode-commands.js';
+import { softQuotaExceeded } from '../../machine/znodes/quotas.js';
+import type { Znode } from '../../machine/znodes/znode.js';
+import { eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
+import { configPath } from '../../machine/znodes/znode-path.js';
+import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
+import type { ZnodeBook, ZnodeListener } from '../../machine/znodes/znodes.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { Connection, type ConnectionHost, outdatedReason, sliceMillis } from './connection.js';
+import { configText } from './members.js';
+import { LongLists } from './output.js';
+import { Renewals } from './renewals.js';
+import type { Traffic } from './traffic.js';
+import { Watches } from './watches.js';
+import { WriteBatches } from './write-batches.js';
+import type {
+  ByteSocket,
+  ZooKeeperClient,
+  ZooKeeperDeps,
+  ZooKeeperSettings,
+} from './zookeeper-ports.js';
+
+/** How often connections are checked, milliseconds. */
+const tickMillis = 250;
+
+/** After this time without a leader, clients should try another server, milliseconds. It is longer
+ * than an election. */
+const leaderlessMillisMax = 900;
+
+/** The time between two attempts to write `/zookeeper/config`, and between two warnings. */
+const configMillis = 1000;
+const warningMillis = 60_000;
+
+/** What lasts longer than a tree. */
+export interface Surroundings {
+  readonly settings: ZooKeeperSettings;
+  readonly deps: ZooKeeperDeps;
+  readonly replica: ReplicaApi;
+  readonly session: ServerSession;
+  readonly traffic: Traffic;
+}
+
+/** Holds the connections of one tree. */
+export class Connections implements ConnectionHost, ZnodeListener {
+  readonly settings: ZooKeeperSettings;
+  readonly deps: ZooKeeperDeps;
+  readonly traffic: Traffic;
+  readonly gate: Gate;
+  readonly meterOf: (operation: string) => RequestMeter;
+  readonly book: ZnodeBook;
+  readonly watches = new Watches();
+  readonly lists = new LongLists();
+  readonly batches: WriteBatches;
+  readonly renewals: Renewals;
+  /** By attachment. */
+  readonly all = new Map<number, Connection>();
+  readonly #around: Surroundings;
+  readonly #stopChecks: () => void;
+  readonly #bySession = new Map<LeaseId, Connection>();
+  readonly #scheduled = new Set<Connection>();
+  #willWork = false;
+  #lastAttachment: number;
+  #timer: Timer | null = null;
+  #configAt = 0;
+  /** When each warning may be given again. */
+  readonly #warnAt = new Map<string, number>();
+
+  constructor(book: ZnodeBook, gate: Gate, around: Surroundings) {
+    const { deps, replica, session } = around;
+    const { clock } = deps;
+    this.settings = around.settings;
+    this.deps = deps;
+    this.traffic = around.traffic;
+    this.book = book;
+    this.#around = around;
+    this.gate = gate;
+    this.meterOf = deps.meters.protocol('zookeeper');
+    // 52 random bits: two servers, or two runs of one, do not use the same numbers.
+    const [high = 0, ...low] = deps.randomBytes(7);
+    this.#lastAttachment = low.reduce((number, byte) => number * 256 + byte, high % 16);
+    this.renewals = new Renewals({ clock, session, replica });
+    this.batches = new WriteBatches({
+      clock,
+      session,
+      replica,
+      failed: (writes, { message }) => {
+        for (const { attachment } of writes) this.all.get(attachment)?.close(message);
+      },
+      freed: () => {
+        for (const connection of this.all.values()) this.schedule(connection);
+      },
+    });
+    book.listener = this;
+    let hadUsers = gate.hasUsers;
+    this.#stopChecks = replica.onAuthChanged(() => {
+      if (this.isOutdated) return this.stop(outdatedReason);
+      for (const one of this.all.values()) {
+        // No password was checked so far. Clients send theirs again on a new connection.
+        if (gate.hasUsers && !hadUsers) one.close('it must log in');
+        else if (!gate.hasUsers && one.client.needsLogin) one.close('it cannot log in any more');
+        else if (book.isRevoked(one.session)) one.close('its user has lost its permissions');
+      }
+      hadUsers = gate.hasUsers;
+    });
+  }
+
+  get isOutdated(): boolean {
+    const { replica } = this.#around;
+    return replica.znodes !== this.book;
+  }
+
+  get isCutOff(): boolean {
+    return isCutOff(this.#around.replica);
+  }
+
+  add(socket: ByteSocket, client: ZooKeeperClient): Connection {
+    this.#lastAttachment += 1;
+    const connection = new Connection(socket, client, this.#lastAttachment, this);
+    this.all.set(connection.attachment, connection);
+    this.#timer ??= this.deps.clock.after(tickMillis, () => this.#tick());
+    return connection;
+  }
+
+  /** Closes all connections. Their clients continue their sessions on new ones. */
+  stop(reason: string): void {
+    this.book.listener = null;
+    this.#stopChecks();
+    this.#timer?.cancel();
+    this.renewals.stop();
+    for (const connection of this.all.values()) connection.close(reason);
+  }
+
+  // ---- for the machine ----
+
+  changed(event: ZnodeEvent): void {
+    this.watches.trigger(event);
+    if (event.type !== eventType.created && event.type !== eventType.dataChanged) return;
+    const path = softQuotaExceeded(this.book.tree, event.node.path);
+    if (path !== null) this.#warn({ path }, 'znodes exceed their soft quota');
+  }
+
+  connected(session: Readonly<ZnodeSession>, timeoutMillis: number): void {
+    this.#bySession.get(session.id)?.close('its session has a new connection');
+    const connection = this.all.get(session.attachment);
+    if (connection === undefined) return;
+    this.#bySession.set(session.id, connection);
+    connection.connected(session, timeoutMillis);
+  }
+
+  written({ attachment }: ZnodeWrite, error: ZkError, nodes: readonly Znode[]): void {
+    this.all.get(attachment)?.written(error, nodes);
+  }
+
+  ended(session: LeaseId): void {
+    this.#bySession.get(session)?.ended();
+  }
+
+  // ---- for the connections ----
+
+  schedule(connection: Connection): void {
+    this.#scheduled.add(connection);
+    if (this.#willWork) return;
+    this.#willWork = true;
+    this.deps.clock.afterTurn(this.#work);
+  }
+
+  fromElsewhere(client: string, zxid: number): void {
+    const event = 'a ZooKeeper client has seen the data of another cluster: restart the client';
+    this.#warn({ client, itsZxid: zxid, zxid: this.book.zxid }, event);
+  }
+
+  closed(connection: Connection): void {
+    const { attachment, session } = connection;
+    this.all.delete(attachment);
+    if (this.#bySession.get(session) === connection) this.#bySession.delete(session);
+  }
+
+  /** An event for thousands of connections must not delay heartbeats. */
+  readonly #work = (): void => {
+    const { clock } = this.deps;
+    const until = clock.monotonicMillis() + sliceMillis;
+    // One that schedules itself again waits for the next turn.
+    let left = this.#scheduled.size;
+    for (const connection of this.#scheduled) {
+      this.#scheduled.delete(connection);
+      connection.work();
+      left -= 1;
+      if (left === 0 || clock.monotonicMillis() >= until) break;
+    }
+    this.#willWork = this.#scheduled.size > 0;
+    if (this.#willWork) clock.afterTurn(this.#work);
+  };
+
+  #tick(): void {
+    const { clock } = this.deps;
+    const { replica } = this.#around;
+    // Changes in a snapshot have no events. Clients find them when they set their watches again.
+    if (this.isOutdated) return this.stop(outdatedReason);
+    const now = clock.monotonicMillis();
+    const [hasLeader, { isCutOff }] = [replica.leaderless() === null, this];
+    for (const connection of this.all.values()) {
+      if (now >= connection.aliveUntil) connection.close('its session may have expired');
+      else if (connection.isReadOnly && hasLeader) connection.close('there is a leader again');
+      else if (!connection.isReadOnly && isCutOff) connection.close('this server has no leader');
+    }
+    if (hasLeader && this.book.isConfigOld && now >= this.#configAt) this.#writeConfig(now);
+    this.#timer = this.all.size === 0 ? null : clock.after(tickMillis, () => this.#tick());
+  }
+
+  /** Each server that has clients may write it. The first write for a configuration counts. */
+  #writeConfig(now: number): void {
+    this.#configAt = now + configMillis;
+    const status = this.#around.replica.status();
+    const text = configText(status);
+    if (text === null || (text === '' && this.book.tree.find(configPath)?.dataBytes === 0)) return;
+    const data = utf8Bytes(text);
+    const request = { op: 'setConfig', index: status.configurationIndex, data } as const;
+    this.batches.add({ session: 0, attachment: 0, sequence: 0, request }, data.length);
+  }
+
+  #warn(fields: Readonly<Record<string, string | number>>, event: string): void {
+    const now = this.deps.clock.monotonicMillis();
+    if (now < (this.#warnAt.get(event) ?? 0)) return;
+    this.#warnAt.set(event, now + warningMillis);
+    this.deps.log.warn(fields, event);
+  }
+}
+
+/** Whether a server has had no leader for longer than a failover takes. */
+export function isCutOff(replica: ReplicaApi): boolean {
+  return (replica.leaderless()?.millis ?? 0) > leaderlessMillisMax;
+}

@@ -1,0 +1,65 @@
+/**
+ * Sends the writes of all connections to the log: those of one turn of the event loop as one
+ * command. The server's session repeats a command across a change of leader, and keeps the order.
+ */
+
+import type { ServerSession } from '../../api/base/server-session.js';
+import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { ZnodeWrite } from '../../machine/commands/znode-commands.js';
+import type { ReplicaApi } from '../../replica/api.js';
+
+/** Requests of this size together fill a command, bytes. A larger request has one to itself. */
+const batchBytesMax = 128 * 1024;
+
+/** While this many bytes of requests are not confirmed, connections should send no more. */
+const openBytesMax = 8 * 1024 * 1024;
+
+export interface WriteBatchesDeps {
+  readonly clock: Clock;
+  readonly session: Pick<ServerSession, 'execute'>;
+  readonly replica: Pick<ReplicaApi, 'isStateFull'>;
+  /** These writes may or may not be applied. */
+  readonly failed: (writes: readonly ZnodeWrite[], error: ErrorInfo) => void;
+  /** `isBusy` has become false. */
+  readonly freed: () => void;
+}
+
+/** Batches the writes of one turn of the event loop into one command. */
+export class WriteBatches {
+  readonly #deps: WriteBatchesDeps;
+  #writes: ZnodeWrite[] = [];
+  #bytes = 0;
+  #openBytes = 0;
+
+  constructor(deps: WriteBatchesDeps) {
+    this.#deps = deps;
+  }
+
+  get isBusy(): boolean {
+    return this.#openBytes >= openBytesMax;
+  }
+
+  /** Adds a write. Never call it while the machine applies an entry. @param bytes of its request */
+  add(write: ZnodeWrite, bytes: number): void {
+    if (this.#bytes + bytes > batchBytesMax) this.#send();
+    if (this.#writes.length === 0) this.#deps.clock.afterTurn(this.#send);
+    this.#writes.push(write);
+    this.#bytes += bytes;
+    this.#openBytes += bytes;
+  }
+
+  readonly #send = (): void => {
+    const [writes, bytes] = [this.#writes, this.#bytes];
+    if (writes.length === 0) return;
+    this.#writes = [];
+    this.#bytes = 0;
+    const { session, replica, failed, freed } = this.#deps;
+    session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
+      const wasBusy = this.isBusy;
+      this.#openBytes -= bytes;
+      if (!outcome.ok) failed(writes, outcome.error);
+      if (wasBusy && !this.isBusy) freed();
+    });
+  };
+}

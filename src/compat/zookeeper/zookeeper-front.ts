@@ -1,0 +1,133 @@
+/**
+ * Serves ZooKeeper's client protocol and its four-letter words. The transport decides who may
+ * connect. Source: docs/zookeeper.md; docs/adr/0081.
+ *
+ * Invariant: after `leave`, no request reaches the old replica.
+ */
+
+import { Pass } from '../../api/base/authorizer.js';
+import type { Front } from '../../api/base/front.js';
+import { ServerSession } from '../../api/base/server-session.js';
+import type { Usage } from '../../base/usage.js';
+import { utf8Bytes } from '../../base/utf8.js';
+import { byteText } from '../../machine/commands/byte-text.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { type Connection, outdatedReason } from './connection.js';
+import { Connections, isCutOff, type Surroundings } from './connections.js';
+import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.js';
+import { Traffic } from './traffic.js';
+import {
+  type ByteSocket,
+  closeSoon,
+  type ZooKeeperClient,
+  type ZooKeeperDeps,
+  type ZooKeeperSettings,
+} from './zookeeper-ports.js';
+
+/** The front end for ZooKeeper's clients. */
+export class ZooKeeperFront implements Front {
+  /** The pages of ZooKeeper's AdminServer, for the front end that speaks HTTP. */
+  readonly pages: ReturnType<typeof adminPages>;
+  readonly #settings: ZooKeeperSettings;
+  readonly #deps: ZooKeeperDeps;
+  readonly #monitoring: MonitoringDeps;
+  readonly #traffic = new Traffic();
+  #overflows = 0;
+  /** Null: no client is served now. */
+  #around: Surroundings | null = null;
+  /** Null until the first client comes. */
+  #connections: Connections | null = null;
+
+  constructor(settings: ZooKeeperSettings, deps: ZooKeeperDeps) {
+    this.#settings = settings;
+    this.#deps = deps;
+    this.#monitoring = {
+      environment: () => deps.describe('envi'),
+      serving: () => {
+        const [connections, replica] = [this.#current(), this.#around?.replica];
+        if (connections === null || replica === undefined || isCutOff(replica)) return null;
+        return { connections, status: replica.status() };
+      },
+    };
+    this.pages = adminPages(this.#monitoring);
+  }
+
+  get clients(): number {
+    return this.#connections?.all.size ?? 0;
+  }
+
+  usages(): readonly Usage[] {
+    const [used, limit] = [this.clients, this.#settings.connectionsMax];
+    return [{ name: 'zookeeper-clients', unit: 'items', used, limit, overflows: this.#overflows }];
+  }
+
+  serve(replica: ReplicaApi): void {
+    const [settings, deps] = [this.#settings, this.#deps];
+    const session = new ServerSession(replica, deps.clock);
+    this.#around = { settings, deps, replica, session, traffic: this.#traffic };
+  }
+
+  leave(): void {
+    this.#connections?.stop('this server is stopping');
+    this.#around?.session.stop();
+    this.#connections = null;
+    this.#around = null;
+  }
+
+  /** Serves a connection until it closes. Its first four bytes have arrived, and its TLS handshake,
+   * if any, is complete. */
+  accept(socket: ByteSocket, client: ZooKeeperClient): void {
+    let connection: Connection | null | undefined;
+    socket.on('error', () => undefined);
+    socket.on('data', (bytes) => {
+      if (connection === undefined) connection = this.#begin(socket, client, bytes);
+      connection?.received(bytes);
+    });
+    socket.setNoDelay();
+    socket.resume();
+  }
+
+  /** @returns null if the connection is closed: it was refused, or has sent a four-letter word. */
+  #begin(socket: ByteSocket, client: ZooKeeperClient, first: Uint8Array): Connection | null {
+    if (first[0] !== 0) {
+      const word = byteText(first.subarray(0, 4));
+      this.#traffic.received += 1;
+      socket.write(utf8Bytes(this.#answerWord(word, client)));
+      this.#traffic.sent += 1;
+      closeSoon(socket, this.#deps.clock);
+      return null;
+    }
+    const isFull = this.clients >= this.#settings.connectionsMax;
+    if (isFull) this.#overflows += 1;
+    const connection = isFull ? undefined : this.#current()?.add(socket, client);
+    if (connection === undefined) socket.destroy();
+    return connection ?? null;
+  }
+
+  #answerWord(word: string, client: ZooKeeperClient): string {
+    const need = needOfWord(word) ?? (client.needsLogin ? [] : null);
+    const gate = this.#deps.gate();
+    const pass = gate && need && new Pass(gate, 'zookeeper', { client, token: undefined });
+    const denial =
+      pass &&
+      gate.decide(
+        pass,
+        word,
+        pass.denial(() => need),
+      );
+    if (denial) return `${word} is not executed: ${denial.message}\n`;
+    return answerWord(word, client, this.#monitoring);
+  }
+
+  /** The connections of the present tree; null: this server is in no cluster. */
+  #current(): Connections | null {
+    const book = this.#around?.replica.znodes ?? null;
+    const gate = this.#deps.gate();
+    if (book === null || gate === null || this.#around === null) return null;
+    if (this.#connections?.book !== book) {
+      this.#connections?.stop(outdatedReason);
+      this.#connections = new Connections(book, gate, this.#around);
+    }
+    return this.#connections;
+  }
+}

@@ -1,0 +1,216 @@
+/**
+ * The view of the cluster: how safe it is, what it is doing, and the state of each server.
+ */
+
+import type { VNode } from 'preact';
+import { secondClusterWarning } from '../../base/cluster-advice.js';
+import type { ClusterStatus, MemberStatus, PlanReport } from '../../wire/client/client-messages.js';
+import type { ClusterView } from '../backend/messages.js';
+import { ClusterPicture, roleOf, toneOf } from './cluster-picture.js';
+import { Answer, Badge, Card, Facts, Table, type Tone } from './parts.js';
+import { href } from './route.js';
+import { useLive } from './server.js';
+import { counted, duration, number, sentence, size } from './text.js';
+import { Events } from './timeline-view.js';
+
+/** The state of a cluster in a word, and in a sentence. */
+export function verdictOf(status: ClusterStatus): { tone: Tone; word: string; line: string } {
+  const { leader, faultTolerance, members, self } = status;
+  if (self.role === 'joining') {
+    return { tone: 'warn', word: 'Joining', line: 'This server is not in a cluster yet.' };
+  }
+  if (leader === null) {
+    return { tone: 'bad', word: 'No leader', line: 'There is no leader, so writes must wait.' };
+  }
+  const line =
+    faultTolerance === 0
+      ? 'The next failure of a voter stops the cluster.'
+      : `The cluster tolerates ${counted(faultTolerance, 'more failure')}.`;
+  const isWell = members.every(
+    ({ health, disk }) => health === 'alive' && (disk ?? 'well') === 'well',
+  );
+  if (!isWell || self.alarm !== null) return { tone: 'warn', word: 'Degraded', line };
+  return { tone: 'good', word: 'Healthy', line };
+}
+
+/** What the cluster is doing now, and why. */
+function activityOf(
+  { self, leader, members }: ClusterStatus,
+  plan: PlanReport | undefined,
+): string {
+  if (leader === null) return `${self.name} waits for ${self.waitingFor ?? 'a leader'}.`;
+  if (plan === undefined) return `${leader.name} leads.`;
+  if (plan.outcome === 'change') return `It is changing its members: ${plan.reason}.`;
+  const names = (which: (member: MemberStatus) => boolean): string =>
+    members
+      .filter(which)
+      .map(({ name }) => name)
+      .join(' and ');
+  const down = names(({ health }) => health !== 'alive');
+  const learners = names(({ role }) => role === 'learner');
+  const standbys = names(({ role, health }) => role === 'standby' && health === 'alive');
+  // That the number of voters is as wanted explains no wait.
+  const rules = plan.reason
+    .split('; ')
+    .filter((rule) => !/^(?:there are already |the number of voters is kept odd|$)/.test(rule));
+  const why = rules.length === 0 ? '' : `: ${rules.join('; ')}`;
+  if (down !== '') {
+    const isVoterDown = names(({ role, health }) => role === 'voter' && health !== 'alive') !== '';
+    const then =
+      isVoterDown && standbys !== '' ? `; if that takes long, ${standbys} can vote instead` : '';
+    return `${leader.name} leads, and waits for ${down} to answer${why || then}.`;
+  }
+  if (learners !== '') return `${leader.name} leads, and waits for ${learners} to be ready${why}.`;
+  return `${leader.name} leads. All servers answer, so there is nothing to repair.`;
+}
+
+/** The view. */
+export function ClusterPage(): VNode {
+  const cluster = useLive('cluster', {});
+  const plan = useLive('plan', {}).value;
+  const timeline = useLive('timeline', { limit: 6 });
+  return (
+    <Answer to={cluster}>
+      {(view) => (
+        <>
+          <Summary view={view} plan={plan} />
+          <div class="columns">
+            <Card title="Servers">
+              <ClusterPicture view={view} />
+            </Card>
+            <Card title="Recent events" aside={<a href={href('timeline')}>Timeline</a>}>
+              <Answer to={timeline}>{(events) => <Events events={events} />}</Answer>
+            </Card>
+          </div>
+          <Card title="Members">
+            <Table
+              label="Members"
+              heads={[
+                'Name',
+                'Role',
+                'Health',
+                'Lag>',
+                'Round trip>',
+                'Disk',
+                'Clock>',
+                'Version',
+                'Address',
+              ]}
+            >
+              {view.status.members.map((member) => (
+                <MemberRow key={member.memberId} member={member} view={view} plan={plan} />
+              ))}
+            </Table>
+          </Card>
+        </>
+      )}
+    </Answer>
+  );
+}
+
+function Summary({ view, plan }: { view: ClusterView; plan: PlanReport | undefined }): VNode {
+  const { status, data } = view;
+  const { tone, line } = verdictOf(status);
+  const warnings = [
+    status.self.alarm,
+    status.self.open === undefined ? null : `this server is open: ${status.self.open}`,
+    ...(status.leader === null ? [] : (plan?.evidence ?? [])).map(
+      // The page calls a member dead when gossip does. The leader waits longer.
+      (line) =>
+        `the leader reports: ${line.replace('is not declared dead yet', 'may still come back')}`,
+    ),
+    ...status.otherClusters.map(secondClusterWarning),
+  ];
+  const { ageMillis = null } = status.backup ?? {};
+  return (
+    <>
+      <div class="headline" aria-live="polite">
+        <h1>
+          <span class={`dot ${tone}`} />
+          {line}
+        </h1>
+        <p>{activityOf(status, plan)}</p>
+      </div>
+      {warnings.map(
+        (text) =>
+          text !== null && (
+            <p key={text} class="note warn">
+              {sentence(text)}
+            </p>
+          ),
+      )}
+      <div class="card figures">
+        <Facts
+          of={[
+            ['Cluster', status.cluster],
+            ['Term', number(status.term)],
+            ['Log entries', number(status.commitIndex)],
+            ['Keys', number(view.keys)],
+            ['Streams', number(view.streams)],
+            ['Data', data === null ? 'not measured' : size(data.used)],
+            ...(ageMillis === null ? [] : [['Last backup', `${duration(ageMillis)} ago`] as const]),
+          ]}
+        />
+      </div>
+    </>
+  );
+}
+
+function MemberRow(props: {
+  member: MemberStatus;
+  view: ClusterView;
+  plan: PlanReport | undefined;
+}) {
+  const { member, view, plan } = props;
+  const { memberId, health, silentMillis, clockOffsetMillis: offset, snapshot } = member;
+  const peer = view.peers.find((one) => one.memberId === memberId);
+  const lag = plan?.lags?.find((one) => one.memberId === memberId)?.entries;
+  const [accusers, roundTrip] = [peer?.suspectedBy ?? [], peer?.roundTripMillis ?? null];
+  const why = [
+    health !== 'alive' && silentMillis ? `silent for ${duration(silentMillis)}` : '',
+    accusers.length > 0 ? `suspected by ${accusers.join(', ')}` : '',
+    snapshot === null ? '' : `copying data, ${snapshot.percent} %`,
+  ];
+  const percent = peer === undefined ? view.diskPercent : peer.diskPercent;
+  return (
+    <tr>
+      <th scope="row">
+        {member.name}
+        <small>{[peer ? '' : 'this server', member.zone].filter(Boolean).join(' · ')}</small>
+      </th>
+      <td>{roleOf(member, view.status)}</td>
+      <td class="wrap">
+        <Badge tone={toneOf(member)}>{health === 'left' ? 'stopped' : health}</Badge>
+        <small>{why.filter(Boolean).join(', ')}</small>
+      </td>
+      <td class="number">
+        {lag === undefined ? '–' : `${number(lag)} ${lag === 1 ? 'entry' : 'entries'}`}
+      </td>
+      <td class="number">
+        {roundTrip === null ? '–' : roundTrip < 1 ? '< 1 ms' : duration(roundTrip)}
+      </td>
+      <td>
+        {percent === null ? (
+          '–'
+        ) : (
+          <>
+            <meter
+              max={100}
+              high={85}
+              optimum={0}
+              value={percent}
+              aria-label={`Disk of ${member.name}`}
+            />{' '}
+            {percent} %{' '}
+          </>
+        )}
+        {(member.disk ?? 'well') !== 'well' && <Badge tone="warn">{member.disk}</Badge>}
+      </td>
+      <td class="number">
+        {offset === null ? '–' : `${offset < 0 ? '−' : '+'}${duration(Math.abs(offset))}`}
+      </td>
+      <td>{member.version ?? '–'}</td>
+      <td class="mono">{member.addresses[0] ?? '–'}</td>
+    </tr>
+  );
+}

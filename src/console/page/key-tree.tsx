@@ -1,0 +1,235 @@
+/**
+ * The tree of keys, which loads a folder when it is opened, and the results of a search.
+ */
+
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { Failure, FolderRow, Hit, Space } from '../backend/messages.js';
+import { Answer, Empty, Problem } from './parts.js';
+import { hrefWith } from './route.js';
+import { ask, useLive } from './server.js';
+import { counted, nounOf, number, shown, size } from './text.js';
+
+/** A search ends at this number of results. */
+const hitsMax = 1000;
+
+/** Chosen keys and prefixes, by their kind and name. */
+export type Selection = ReadonlyMap<string, { readonly name: string; readonly isPrefix: boolean }>;
+
+interface ListProps {
+  readonly space: Space;
+  /** The key that is shown. */
+  readonly current: string;
+  readonly search: string;
+  readonly selection: Selection;
+  readonly select: (selection: Selection) => void;
+}
+
+/** The tree, or the results if there is a search. */
+export function KeyList(props: ListProps): VNode {
+  return (
+    <nav class="card tree" aria-label="Keys" onKeyDown={moveByArrows}>
+      {props.search === '' ? (
+        <ul>
+          <Rows list={props} prefix={props.space === 'keys' ? '' : '/'} from="" />
+        </ul>
+      ) : (
+        <Results key={props.search} {...props} />
+      )}
+    </nav>
+  );
+}
+
+/** Up and down go from row to row, right and left open and close a folder, space selects. */
+function moveByArrows(event: KeyboardEvent): void {
+  const line = (event.target as Element).closest('.line');
+  const lines = [...(event.currentTarget as Element).querySelectorAll('.line')];
+  const at = lines.indexOf(line as Element);
+  const toggle = line?.querySelector<HTMLElement>('[aria-expanded]');
+  const isOpen = toggle?.getAttribute('aria-expanded') === 'true';
+  const focus = (to?: Element | null): void => to?.querySelector<HTMLElement>('.name')?.focus();
+  if (event.key === 'ArrowDown') focus(lines[at + 1]);
+  else if (event.key === 'ArrowUp') focus(lines[at - 1]);
+  else if (event.key === (isOpen ? 'ArrowLeft' : 'ArrowRight')) toggle?.click();
+  else if (event.key === 'ArrowLeft') focus(line?.closest('ul')?.closest('li'));
+  else if (event.key === ' ') line?.querySelector('input')?.click();
+  else return;
+  event.preventDefault();
+}
+
+/** One part of a folder, and the next one if the visitor asks for it. */
+function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: string }): VNode {
+  const folder = useLive('folder', { space: list.space, prefix, from });
+  const [wantsMore, setMore] = useState(false);
+  const { rows = [], next = null } = folder.value ?? {};
+  if (rows.length === 0) {
+    return (
+      <li>
+        <Answer to={folder}>{() => <Empty>There are no keys.</Empty>}</Answer>
+      </li>
+    );
+  }
+  return (
+    <>
+      {rows.map((row) => (
+        <Row
+          key={`${row.key} ${row.prefix}`}
+          list={list}
+          row={row}
+          parent={prefix}
+          isOnly={rows.length === 1}
+        />
+      ))}
+      {next !== null && wantsMore && <Rows list={list} prefix={prefix} from={next} />}
+      {next !== null && !wantsMore && (
+        <li class="line">
+          <button type="button" class="name more" onClick={() => setMore(true)}>
+            Show more
+          </button>
+        </li>
+      )}
+    </>
+  );
+}
+
+function Row(props: { list: ListProps; row: FolderRow; parent: string; isOnly: boolean }): VNode {
+  const { list, row, parent, isOnly } = props;
+  const { key, prefix } = row;
+  const leadsThere = prefix !== null && list.current.startsWith(prefix);
+  const [isOpen, setOpen] = useState(leadsThere || (isOnly && parent === ''));
+  useEffect(() => {
+    if (leadsThere) setOpen(true);
+  }, [list.current]);
+  const name = shown((key ?? prefix ?? '').slice(parent.length)) || '(no name)';
+  const withAllBelow = list.space === 'znodes' ? `${key}/` : prefix;
+  const toggle = {
+    type: 'button',
+    'aria-expanded': isOpen,
+    onClick: () => setOpen(!isOpen),
+  } as const;
+  return (
+    <li>
+      <div class={`line ${key === list.current ? 'current' : ''}`}>
+        <Check list={list} name={withAllBelow ?? key ?? ''} isPrefix={withAllBelow !== null} />
+        {key === null && (
+          <button class="name folder" {...toggle}>
+            {name}
+          </button>
+        )}
+        {key !== null && prefix !== null && (
+          <button class="folder" aria-label={`Children of ${name}`} {...toggle} />
+        )}
+        {key !== null && (
+          <a class="name" href={hrefWith({ key })} aria-current={key === list.current}>
+            {name}
+          </a>
+        )}
+        <small>{prefix === null ? size(row.bytes) : number(row.count)}</small>
+      </div>
+      {isOpen && prefix !== null && (
+        <ul>
+          <Rows list={list} prefix={prefix} from="" />
+        </ul>
+      )}
+    </li>
+  );
+}
+
+function Check({ list, name, isPrefix }: { list: ListProps; name: string; isPrefix: boolean }) {
+  const id = `${isPrefix} ${name}`;
+  const isBelow = [...list.selection].some(([other, one]) => {
+    return one.isPrefix && other !== id && name.startsWith(one.name);
+  });
+  const toggle = (): void => {
+    const next = new Map(list.selection);
+    if (!next.delete(id)) next.set(id, { name, isPrefix });
+    list.select(next);
+  };
+  return (
+    <input
+      type="checkbox"
+      tabIndex={-1}
+      aria-label={`Select ${shown(name)}`}
+      checked={isBelow || list.selection.has(id)}
+      disabled={isBelow}
+      onChange={toggle}
+    />
+  );
+}
+
+/** Asks for one part of a search after the other. */
+function useSearch(space: Space, text: string) {
+  const [found, setFound] = useState({ hits: [] as Hit[], scanned: 0, state: 'Searching…' });
+  const [error, setError] = useState<Failure | null>(null);
+  useEffect(() => {
+    const stop = new AbortController();
+    const run = async (): Promise<void> => {
+      let { hits, scanned } = found;
+      for (let from: string | null = ''; from !== null && hits.length < hitsMax; ) {
+        const part: Awaited<ReturnType<typeof ask<'search'>>> = await ask(
+          'search',
+          { space, text, from },
+          stop.signal,
+        );
+        [hits, scanned, from] = [hits.concat(part.rows), scanned + part.scanned, part.next];
+        const state = hits.length < hitsMax ? 'Searching…' : 'Type more to narrow the search.';
+        setFound({ hits, scanned, state: from === null ? '' : state });
+      }
+    };
+    // Waits for the next letter.
+    const timer = setTimeout(() => void run().catch(setError), 150);
+    return () => {
+      clearTimeout(timer);
+      stop.abort();
+    };
+  }, []);
+  return { ...found, error };
+}
+
+function Results(list: ListProps): VNode {
+  const { hits, scanned, state, error } = useSearch(list.space, list.search);
+  if (error !== null) return <Problem error={error} />;
+  const all = hits.map(({ key }) => [`false ${key}`, { name: key, isPrefix: false }] as const);
+  return (
+    <>
+      <div class="card-head">
+        <output class="muted">
+          {counted(hits.length, 'result')} in {counted(scanned, nounOf(list.space))}. {state}
+        </output>
+        {hits.length > 0 && (
+          <button type="button" onClick={() => list.select(new Map(all))}>
+            Select all
+          </button>
+        )}
+      </div>
+      <ul>
+        {hits.map(({ key, excerpt }) => (
+          <li key={key} class={`line ${key === list.current ? 'current' : ''}`}>
+            <Check list={list} name={key} isPrefix={false} />
+            <a class="name hit" href={hrefWith({ key })} aria-current={key === list.current}>
+              <Marked bytes={key} wanted={list.search} />
+              {excerpt !== null && (
+                <small>
+                  <Marked bytes={excerpt} wanted={list.search} />
+                </small>
+              )}
+            </a>
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}
+
+function Marked({ bytes, wanted }: { readonly bytes: string; readonly wanted: string }): VNode {
+  const flat = (part: string): string => shown(part.replace(/[\n\t]/g, ' '));
+  const at = bytes.toLowerCase().indexOf(wanted.toLowerCase());
+  if (at === -1) return <>{shown(bytes)}</>;
+  return (
+    <>
+      {flat(bytes.slice(0, at))}
+      <mark>{flat(bytes.slice(at, at + wanted.length))}</mark>
+      {flat(bytes.slice(at + wanted.length))}
+    </>
+  );
+}

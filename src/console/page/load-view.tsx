@@ -1,0 +1,190 @@
+/**
+ * The view of this server's load in the past hours, as plots.
+ */
+
+import type { VNode } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import Plotter from 'uplot';
+import type { LoadSample } from '../backend/messages.js';
+import { Answer, Card, Choice, Empty } from './parts.js';
+import { go, useRoute } from './route.js';
+import { useLive, useShown } from './server.js';
+import { duration, moment, number, size } from './text.js';
+import { isDark } from './theme.js';
+
+interface PlotKind {
+  readonly title: string;
+  readonly format: (value: number) => string;
+  /** Each with its field, its label and the class of its colour. */
+  readonly lines: readonly (readonly [keyof LoadSample, string, string])[];
+}
+
+const plots: readonly PlotKind[] = [
+  {
+    title: 'Throughput per second',
+    format: number,
+    lines: [
+      ['requests', 'Requests', 'accent'],
+      ['entries', 'Entries', 'second'],
+      ['errors', 'Errors', 'bad'],
+    ],
+  },
+  {
+    title: 'Latency',
+    format: duration,
+    lines: [
+      ['latency50', 'p50', 'accent'],
+      ['latency99', 'p99', 'second'],
+    ],
+  },
+  {
+    title: 'Sync of the log',
+    format: duration,
+    lines: [
+      ['sync50', 'p50', 'accent'],
+      ['sync99', 'p99', 'second'],
+    ],
+  },
+  { title: 'Stored data', format: size, lines: [['dataBytes', 'Size', 'accent']] },
+];
+
+const ranges = [
+  ['15', '15 min'],
+  ['60', '1 hour'],
+  ['360', '6 hours'],
+] as const;
+
+/** The view. */
+export function LoadView(): VNode {
+  const { minutes: given } = useRoute().params;
+  const [minutes] = ranges.find(([one]) => one === given) ?? ranges[0];
+  const load = useLive('load', { minutes: Number(minutes) });
+  return (
+    <>
+      <div class="headline">
+        <h1>Load</h1>
+        <p>
+          The requests that this server has answered. The entries are those in the log of the whole
+          cluster.
+        </p>
+      </div>
+      <div class="toolbar">
+        <Choice
+          label="Time range"
+          options={ranges}
+          value={minutes}
+          choose={(value) => go({ minutes: value })}
+        />
+      </div>
+      <Answer to={load}>
+        {(samples) => (
+          <div class="columns even">
+            {plots.map((kind) => (
+              <Card key={kind.title} title={kind.title}>
+                {samples.length < 2 ? (
+                  <Empty>The first measurements take ten seconds.</Empty>
+                ) : (
+                  <Plot kind={kind} samples={samples} />
+                )}
+              </Card>
+            ))}
+          </div>
+        )}
+      </Answer>
+    </>
+  );
+}
+
+function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[] }): VNode {
+  const place = useRef<HTMLDivElement>(null);
+  const plot = useRef<Plotter | null>(null);
+  const theme = useShown(isDark);
+  const data: Plotter.AlignedData = [
+    samples.map(({ time }) => time / 1000),
+    ...kind.lines.map(([field]) => samples.map((sample) => sample[field])),
+  ];
+  useLayoutEffect(() => {
+    const element = place.current as HTMLDivElement;
+    const made = new Plotter(optionsOf(kind, element), data, element);
+    const observer = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
+    observer.observe(element);
+    plot.current = made;
+    return () => {
+      observer.disconnect();
+      made.destroy();
+    };
+  }, [theme]);
+  useLayoutEffect(() => plot.current?.setData(data), [samples]);
+  return <div ref={place} class="plot" />;
+}
+
+const height = 200;
+
+function optionsOf({ lines, format }: PlotKind, element: HTMLElement): Plotter.Options {
+  // A canvas needs the colour itself, and only a property resolves a variable for the theme.
+  const colour = (name: string): string => {
+    element.style.color = `var(--${name})`;
+    const { color } = getComputedStyle(element);
+    element.style.color = '';
+    return color;
+  };
+  const font = `12px ${getComputedStyle(element).fontFamily}`;
+  const axis = {
+    stroke: colour('muted'),
+    font,
+    ticks: { show: false },
+    grid: { stroke: colour('line'), width: 1 },
+  };
+  /** The legend shows the newest values, unless the pointer is on the plot. */
+  const legend =
+    (text: (value: number) => string): Plotter.Series.Value =>
+    (plot, value, series, at) => {
+      const shown = at === null ? plot.data[series]?.at(-1) : value;
+      return shown == null ? '–' : text(shown);
+    };
+  const time = (seconds: number): string => moment(seconds * 1000);
+  const powers = Array.from({ length: 45 }, (_, power) => 2 ** power);
+  return {
+    width: element.clientWidth,
+    height,
+    padding: [10, 28, 0, 0],
+    cursor: { y: false, drag: { x: false }, sync: { key: 'load' } },
+    scales: { y: { range: (_, _min, max) => [0, (max || 1) * 1.15] } },
+    axes: [
+      {
+        ...axis,
+        size: 30,
+        space: 90,
+        grid: { show: false },
+        values: (_, all, _axis, _space, step) =>
+          all.map((one) => time(one).slice(-8, step < 60 ? undefined : -3)),
+      },
+      {
+        ...axis,
+        size: 68,
+        space: 40,
+        values: (_, all) => all.map(format),
+        ...(format === size && { incrs: powers }),
+      },
+    ],
+    series: [
+      { label: 'Time', value: legend(time) },
+      ...lines.map(([, label, name], at) => ({
+        label,
+        stroke: colour(name),
+        width: 1.75,
+        points: { size: 4, fill: colour(name), show: false, filter: lonePoints },
+        value: legend(format),
+        ...(at === 0 && { fill: colour(name).replace('rgb', 'rgba').replace(')', ', 0.1)') }),
+      })),
+    ],
+  };
+}
+
+/** A value between two gaps has no line, so it gets a point. */
+function lonePoints({ data }: Plotter, series: number): number[] {
+  const values = [...(data[series] ?? [])];
+  return values.flatMap((value, at) =>
+    value != null && values[at - 1] == null && values[at + 1] == null ? [at] : [],
+  );
+}

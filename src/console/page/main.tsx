@@ -1,0 +1,198 @@
+/**
+ * The web console: its frame, its navigation and its keys. The views are in files of their own.
+ *
+ * Invariant: stored data only ever becomes text in the page, never markup.
+ */
+
+import { render, type VNode } from 'preact';
+import { useEffect, useErrorBoundary, useState } from 'preact/hooks';
+import type { ClusterView, Failure } from '../backend/messages.js';
+import { ActionsView } from './actions-view.js';
+import { ClusterPage, verdictOf } from './cluster-view.js';
+import { KeysView } from './keys-view.js';
+import { LoadView } from './load-view.js';
+import { LocksView } from './locks-view.js';
+import { Badge, notice, Problem } from './parts.js';
+import { href, useRoute } from './route.js';
+import { follow, outage, signInByLink, signOut, useLive, useShown } from './server.js';
+import { SignIn } from './sign-in.js';
+import { StreamsView } from './streams-view.js';
+import { sentence } from './text.js';
+import { ThemeButton } from './theme.js';
+import { TimelineView } from './timeline-view.js';
+import { UsersView } from './users-view.js';
+
+/** Each with its name, its title, its component and the path of its icon. */
+const views = [
+  [
+    'cluster',
+    'Cluster',
+    ClusterPage,
+    'M10 2.5a2 2 0 1 0 0 4 2 2 0 0 0 0-4M4 13a2 2 0 1 0 0 4 2 2 0 0 0 0-4m12 0a2 2 0 1 0 0 4 2 2 0 0 0 0-4M9 6.5 5 13m6-6.5 4 6.5m-9 2h8',
+  ],
+  [
+    'timeline',
+    'Timeline',
+    TimelineView,
+    'M10 2.5a7.5 7.5 0 1 0 0 15 7.5 7.5 0 0 0 0-15M10 6v4l3 2',
+  ],
+  [
+    'keys',
+    'Keys',
+    KeysView,
+    'M6.5 10a3.5 3.5 0 1 0 0 7 3.5 3.5 0 0 0 0-7M9 11l7.5-7.5M14 6l2.5 2.5',
+  ],
+  ['streams', 'Streams', StreamsView, 'M3 5h14M3 10h14M3 15h8m3-2 2.5 2-2.5 2'],
+  ['locks', 'Locks', LocksView, 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3'],
+  ['load', 'Load', LoadView, 'M2 11h3.5L8 4l4 12 2.5-5H18'],
+  [
+    'actions',
+    'Actions',
+    ActionsView,
+    'M3 6h8m4 0h2M3 14h2m4 0h8M13 4a2 2 0 1 0 0 4 2 2 0 0 0 0-4m-6 8a2 2 0 1 0 0 4 2 2 0 0 0 0-4',
+  ],
+  [
+    'users',
+    'Users',
+    UsersView,
+    'M10 3a3.25 3.25 0 1 0 0 6.5A3.25 3.25 0 0 0 10 3M3.5 17c.5-6 12.5-6 13 0',
+  ],
+] as const;
+
+function Console(): VNode {
+  const { view } = useRoute();
+  const cluster = useLive('cluster', {}).value;
+  const failure = useShown(outage);
+  const [name, title, View] = views.find(([one]) => one === view) ?? views[0];
+  const server = cluster?.status.self.name;
+  useEffect(() => {
+    document.title = [title, server, 'Quorate'].filter(Boolean).join(' · ');
+  }, [title, server]);
+  if (failure?.code === 'UNAUTHENTICATED') return <SignIn needed={failure.message} />;
+  return (
+    <>
+      <Sidebar current={name} cluster={cluster} isLive={failure === null} />
+      <main>
+        {failure !== null && <Outage failure={failure} cluster={cluster} />}
+        <Guard key={name}>
+          <View />
+        </Guard>
+      </main>
+      <Notice />
+    </>
+  );
+}
+
+/** An error in one view leaves the others usable. */
+function Guard({ children }: { readonly children: VNode }): VNode {
+  const [error] = useErrorBoundary(reportError);
+  return error ? <Problem error={{ message: `this view has failed: ${error}` }} /> : children;
+}
+
+function Sidebar(props: { current: string; cluster: ClusterView | undefined; isLive: boolean }) {
+  const { current, cluster, isLive } = props;
+  const { tone, word } = cluster && isLive ? verdictOf(cluster.status) : offline;
+  return (
+    <header class="sidebar">
+      <div class="brand">
+        <img src="/console/icon.svg" alt="" width="26" height="26" />
+        <strong>Quorate</strong>
+      </div>
+      <nav aria-label="Views">
+        {views.map(([name, title, , icon], at) => (
+          <a
+            key={name}
+            href={href(name)}
+            aria-current={name === current ? 'page' : undefined}
+            aria-keyshortcuts={String(at + 1)}
+          >
+            <svg viewBox="0 0 20 20" aria-hidden="true">
+              <path d={icon} />
+            </svg>
+            {title}
+            <kbd>{at + 1}</kbd>
+          </a>
+        ))}
+      </nav>
+      <div class="about">
+        {(cluster || !isLive) && <Badge tone={tone}>{word}</Badge>}
+        {cluster && (
+          <p>
+            As seen by <strong>{cluster.status.self.name}</strong>
+            <br />
+            {cluster.status.version}
+            {cluster.mayWrite ? '' : ' · read-only'}
+          </p>
+        )}
+        <div class="row">
+          <ThemeButton />
+          {cluster?.isSignedIn && (
+            <button type="button" onClick={() => void signOut()}>
+              Sign out
+            </button>
+          )}
+        </div>
+      </div>
+    </header>
+  );
+}
+
+const offline = { tone: 'plain', word: 'Not connected' } as const;
+
+function Outage({ failure, cluster }: { failure: Failure; cluster: ClusterView | undefined }) {
+  const { members = [], self } = cluster?.status ?? {};
+  const others = members.filter(({ name, health, addresses }) => {
+    return name !== self?.name && health === 'alive' && addresses.length > 0;
+  });
+  return (
+    <p class="note bad outage" role="alert">
+      {sentence(failure.message)} This page shows the last known state, and keeps trying.
+      {others.length > 0 && ' Other servers:'}
+      {others.slice(0, 6).map(({ name, addresses }) => (
+        <a key={name} href={`${location.protocol}//${addresses[0]}/${location.hash}`}>
+          {name}
+        </a>
+      ))}
+    </p>
+  );
+}
+
+function Notice(): VNode {
+  const last = useShown(notice);
+  const [hidden, hide] = useState<typeof last>(null);
+  useEffect(() => {
+    const timer = setTimeout(() => hide(last), 8000);
+    return () => clearTimeout(timer);
+  }, [last]);
+  return <output class="notice">{last !== hidden && last && <span>{last.text}</span>}</output>;
+}
+
+/** A digit opens a view, and a slash goes to its search field. */
+function pressed(event: KeyboardEvent): void {
+  const isTyping = (event.target as Element).matches(
+    'input:not([type=checkbox]), textarea, select',
+  );
+  const isMeant = !isTyping && !event.ctrlKey && !event.metaKey && !event.altKey;
+  if (!isMeant || document.querySelector('dialog[open], .editor') !== null) return;
+  const view = views[Number(event.key) - 1];
+  if (view !== undefined) location.hash = href(view[0]);
+  if (event.key !== '/') return;
+  event.preventDefault();
+  document.querySelector<HTMLElement>('input[type=search]')?.focus();
+}
+
+/** Takes the token out of the address, so that it is not in the browser's history. */
+async function redeemLink(): Promise<void> {
+  const [, token] = /^#token=([\w-]+)$/.exec(location.hash) ?? [];
+  if (token === undefined) return;
+  history.replaceState(null, '', '/');
+  // The page then says that it needs a new link.
+  await signInByLink(token).catch(() => undefined);
+}
+
+addEventListener('keydown', pressed);
+addEventListener('hashchange', () => void redeemLink());
+await redeemLink();
+render(<Console />, document.body.appendChild(document.createElement('div')));
+// The server can answer while the browser draws the frame.
+void follow();

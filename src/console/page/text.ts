@@ -1,0 +1,94 @@
+/**
+ * Turns bytes, numbers and times into text for people. Bytes are strings with one character each.
+ */
+
+import type { RevisionTime, Space } from '../backend/messages.js';
+
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** The text in some bytes; null: they are not UTF-8. */
+export function textOf(bytes: string): string | null {
+  if (!/[\x80-\xff]/.test(bytes)) return bytes;
+  try {
+    return decoder.decode(Uint8Array.from(bytes, (char) => char.charCodeAt(0)));
+  } catch {
+    return null;
+  }
+}
+
+/** The UTF-8 bytes of a text. */
+export function bytesOf(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
+}
+
+/** Bytes as text, with escapes for what is invisible or would reorder its neighbours.
+ * @param keepsLines line breaks and tabs stay */
+export function shown(bytes: string, keepsLines = false): string {
+  const escaped = (char: string): string => {
+    const code = char.codePointAt(0) as number;
+    if (keepsLines && (char === '\n' || char === '\t')) return char;
+    return code < 256 ? `\\x${hexOf(char)}` : `\\u{${code.toString(16)}}`;
+  };
+  const text = textOf(bytes);
+  return text?.replace(/[\p{Cc}\p{Cf}]/gu, escaped) ?? bytes.replace(/[^ -~]/g, escaped);
+}
+
+/** Two digits for each byte, with spaces between them. */
+export function hexOf(bytes: string): string {
+  return Array.from(bytes, (char) => char.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');
+}
+
+/** Whether a text field can hold these bytes without changing them. */
+export function isPlainText(bytes: string): boolean {
+  return !/[\0-\x08\x0b-\x1f]/.test(bytes) && textOf(bytes) !== null;
+}
+
+/** Such as `12,345`. */
+export function number(value: number): string {
+  return value.toLocaleString('en', { maximumFractionDigits: value < 10 ? 2 : 0 });
+}
+
+/** Such as `1 key` or `3 keys`. */
+export function counted(count: number, noun: string): string {
+  return `${number(count)} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** Such as `1.5 MiB`. */
+export function size(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${number(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}
+
+/** In its largest unit, such as `12 s`. */
+export function duration(millis: number): string {
+  if (millis < 1000) return `${number(millis)} ms`;
+  if (millis < 120_000) return `${number(Math.round(millis / 100) / 10)} s`;
+  if (millis < 7_200_000) return `${Math.floor(millis / 60_000)} min`;
+  const hours = Math.floor(millis / 3_600_000);
+  return hours < 48 ? `${hours} h` : `${number(Math.floor(hours / 24))} days`;
+}
+
+/** The local time, with the date unless it is today. */
+export function moment(time: number): string {
+  const date = new Date(time);
+  const clock = date.toLocaleTimeString('en-GB');
+  if (date.toDateString() === new Date().toDateString()) return clock;
+  return `${date.toLocaleDateString('en-GB', { dateStyle: 'medium' })}, ${clock}`;
+}
+
+/** The time of a revision, which is not exact. */
+export function roughly({ time, isBefore }: RevisionTime): string {
+  return `${isBefore ? 'before' : 'about'} ${moment(time)}`;
+}
+
+/** A line of the server as a sentence. It may begin with a name, which must stay as it is. */
+export function sentence(line: string): string {
+  const isName = /^\S*[\d_.=-]/.test(line);
+  const text = isName ? line : line.charAt(0).toUpperCase() + line.slice(1);
+  return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+/** What one entry of a tree is called. */
+export function nounOf(space: Space): string {
+  return space.slice(0, -1);
+}

@@ -1,0 +1,115 @@
+/**
+ * Decides who may use the protocols on HTTP without a pre-shared key, which would prove that the
+ * client has the secret of the cluster.
+ *
+ * Invariants: with trusted authorities, only clients with a certificate of one of them are served,
+ * and, if certificates are optional, those that use TLS and must log in. Otherwise a closed cluster
+ * serves only clients on the machine of the server, and those that must log in. A server with a
+ * certificate serves no other machine without TLS.
+ */
+
+import type { Socket } from 'node:net';
+import { createServer, type Server, TLSSocket } from 'node:tls';
+import { isOnThisHost, plainHost } from '../../network/socket-path.js';
+
+/** Longest common name that can be a user. RFC 5280 allows 64 characters. */
+const nameCharsMax = 256;
+
+const needsTls = 'this server needs TLS: use https';
+
+const needsUsers =
+  'this cluster has a secret, so other machines must log in: turn authentication on ' +
+  '(quorate auth enable), or use client certificates (--tls)';
+
+/** Why a client is rejected that shows a certificate in vain. */
+const untrusted =
+  'the client certificate has expired, or is from another authority: use a new one, or log in ' +
+  'without it';
+
+/** The certificates of a server, as PEM text. */
+export interface Certificates {
+  readonly cert: string;
+  readonly key: string;
+  /** The authorities that sign certificates of clients. @default clients need none */
+  readonly ca?: string;
+  /** Whether a client may log in instead of showing such a certificate. @default false */
+  readonly isClientCertOptional?: boolean;
+  /** Whether the common name in such a certificate is a user. @default false */
+  readonly namesAreUsers?: boolean;
+  /** Returns the newest ones: the same object as before, unless they were renewed. */
+  readonly newest?: () => Certificates;
+}
+
+/** How a client is connected. See `ClientPath` in grpc/methods.ts. */
+export interface HttpClient {
+  readonly isOnThisHost: boolean;
+  readonly usesTls: boolean;
+  readonly host: string;
+  /** It has a certificate of a trusted authority. */
+  readonly isCertified: boolean;
+  readonly certifiedName: string | undefined;
+  readonly needsLogin: boolean;
+  readonly rejection: string | undefined;
+  readonly isRoot?: boolean;
+  readonly seesStatus?: boolean;
+}
+
+/** Serves a connection that speaks HTTP. */
+export type HttpHandler = (socket: Socket, client: HttpClient) => void;
+
+/** What protects a server. */
+export interface Protection {
+  readonly certificates: Certificates | null;
+  readonly hasSecret: boolean;
+  /** Whether authentication is on, or may be. */
+  readonly hasUsers: boolean;
+}
+
+/** How a client is connected. Its TLS handshake, if any, has succeeded. */
+export function clientPathOf(socket: Socket, protection: Protection): HttpClient {
+  const { certificates, hasSecret } = protection;
+  const host = plainHost(socket.remoteAddress ?? '');
+  const isHere = isOnThisHost(socket, host);
+  const usesTls = socket instanceof TLSSocket;
+  const hasCertificate = usesTls && socket.getPeerX509Certificate() !== undefined;
+  // Node also calls a resumed session without any certificate authorized.
+  const isCertified = hasCertificate && socket.authorized;
+  const hasName = isCertified && certificates?.namesAreUsers === true;
+  // A certificate with several common names has a list here, and proves none of them.
+  const name: unknown = hasName ? socket.getPeerCertificate().subject?.CN : undefined;
+  const certifiedName = typeof name === 'string' && name.length <= nameCharsMax ? name : undefined;
+  const needsLogin = certificates?.ca === undefined ? hasSecret && !isHere : !isCertified;
+  const path = { isOnThisHost: isHere, usesTls, host, isCertified, certifiedName, needsLogin };
+  const error = hasCertificate && !isCertified ? untrusted : accessFault(path, protection);
+  return { ...path, rejection: error ?? undefined };
+}
+
+/** Returns why a client is not served and what to do, or null. */
+export function accessFault(
+  { isOnThisHost, usesTls }: Pick<HttpClient, 'isOnThisHost' | 'usesTls'>,
+  { certificates, hasSecret, hasUsers }: Protection,
+): string | null {
+  if (certificates?.ca !== undefined) return usesTls ? null : needsTls;
+  if (isOnThisHost) return null;
+  if (hasSecret && !hasUsers) return needsUsers;
+  return certificates === null || usesTls ? null : needsTls;
+}
+
+/** Makes TLS handshakes with the connections that it is given. */
+export function createTlsServer(certificates: Certificates, handshakeTimeout: number): Server {
+  const server = createServer({
+    ...certificates,
+    handshakeTimeout,
+    requestCert: certificates.ca !== undefined,
+    rejectUnauthorized: certificates.isClientCertOptional !== true,
+    // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
+    ALPNProtocols: ['h2', 'http/1.1'],
+  });
+  let used = certificates;
+  // Before Node's own listener, which begins the handshake.
+  return server.prependListener('connection', () => {
+    const newest = certificates.newest?.() ?? used;
+    if (newest !== used) server.setSecureContext(newest);
+    used = newest;
+  });
+}

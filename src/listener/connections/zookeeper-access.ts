@@ -1,0 +1,74 @@
+/**
+ * Decides who may use ZooKeeper's protocol, and what a connection proves about its client. These
+ * clients do not have the secret of the cluster, and get a session before they can log in.
+ *
+ * Invariant: unless the operator has opened the protocol, a client needs a certificate if there are
+ * trusted authorities. Otherwise a client on another machine is served only by a server without a
+ * secret and users, and only with TLS if the server has a certificate. While authentication is on,
+ * the acceptor also admits other clients with TLS, which get nothing before their login.
+ */
+
+import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { isOnThisHost, plainHost, remoteAddressOf } from '../../network/socket-path.js';
+import type { Certificates, HttpClient } from './http-access.js';
+
+/** How a client is connected. See `ZooKeeperClient` in compat/zookeeper. */
+interface Client {
+  readonly remoteAddress: string;
+  readonly isOnThisHost: boolean;
+  readonly usesTls: boolean;
+  readonly host: string;
+  readonly certifiedName: string | undefined;
+  readonly needsLogin?: boolean;
+  readonly identities: readonly { readonly scheme: string; readonly id: string }[];
+}
+
+/** How a server serves ZooKeeper's protocol. */
+export interface ZooKeeperService {
+  /** Everyone who reaches the port is served. */
+  readonly isOpen: boolean;
+  readonly accept: (socket: Socket, client: Client) => void;
+}
+
+/** Describes a client. Its TLS handshake, if any, has succeeded. */
+export function zooKeeperClientOf(socket: Socket, certifiedName: string | undefined): Client {
+  const host = plainHost(socket.remoteAddress ?? '');
+  const usesTls = socket instanceof TLSSocket;
+  const subject = usesTls && socket.authorized && socket.getPeerX509Certificate()?.subject;
+  const certified = subject ? [{ scheme: 'x509', id: javaName(subject) }] : [];
+  return {
+    remoteAddress: remoteAddressOf(socket),
+    isOnThisHost: isOnThisHost(socket, host),
+    usesTls,
+    host,
+    certifiedName,
+    identities: [{ scheme: 'ip', id: host }, ...certified],
+  };
+}
+
+/** Returns why a client is not served by a server that is not open, or null. */
+export function zooKeeperFault(
+  client: Pick<HttpClient, 'isOnThisHost' | 'usesTls' | 'isCertified'>,
+  certificates: Certificates | null,
+  isClosed: boolean,
+): string | null {
+  const fault = (lack: string): string => `its ZooKeeper client has no ${lack}: see zookeeper-open`;
+  if (certificates?.ca !== undefined) return client.isCertified ? null : fault('TLS certificate');
+  if (client.isOnThisHost) return null;
+  if (isClosed) return fault('secret');
+  return certificates === null || client.usesTls ? null : fault('TLS');
+}
+
+/** Converts Node's subject, one name a line, to the form of Java's `X500Principal.getName`: the
+ * last name first, and an email address as its number and its bytes. Source: RFC 2253. */
+export function javaName(subject: string): string {
+  const names = subject.split('\n').map((name) => {
+    const [, address] = /^emailAddress=(.{0,127})$/.exec(name) ?? [];
+    if (address === undefined) return name.replaceAll(' + ', '+');
+    const ia5String = 0x16;
+    const bytes = Buffer.from([ia5String, address.length, ...Buffer.from(address)]);
+    return `1.2.840.113549.1.9.1=#${bytes.toString('hex')}`;
+  });
+  return names.reverse().join(',');
+}

@@ -1,0 +1,320 @@
+/**
+ * Serves APIs by gRPC over HTTP/2, and as JSON over both versions of HTTP. The first bytes of a
+ * connection show which of them it speaks.
+ *
+ * Invariant: after `leave` no request reaches the replica any more. Clients are asked to leave
+ * first, and resume their watches elsewhere.
+ */
+
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { gunzipSync } from 'node:zlib';
+import type { Api, Backend } from '../../api/base/api.js';
+import type { Audit } from '../../api/base/audit.js';
+import { Gate, Pass } from '../../api/base/authorizer.js';
+import type { HostRules } from '../../api/base/foreign-page.js';
+import type { Front } from '../../api/base/front.js';
+import { LocalState } from '../../api/base/local-state.js';
+import type { LoginOptions } from '../../api/base/logins.js';
+import { ServerSession } from '../../api/base/server-session.js';
+import type { Account, ClientMemory } from '../../base/client-memory.js';
+import type { Clock, Timer } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/meters.js';
+import type { MethodName } from '../../base/tracer.js';
+import type { Usage } from '../../base/usage.js';
+import { GrpcCalls, type GrpcOptions } from '../../grpc/grpc-calls.js';
+import type { Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
+import type { ClientPath, Method } from '../../grpc/methods.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { admit, type Exchange } from './http-exchange.js';
+import { Http2Session } from './http2-session.js';
+import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
+
+/** How often calls check their timeouts, and how often connections look for floods,
+ * milliseconds. */
+const tickMillis = 100;
+const checkMillis = 500;
+
+/** After this silence, TCP finds out whether the client is still there, milliseconds. */
+const keepAliveMillis = 60_000;
+
+/** A new or JSON connection is closed after this time without data, milliseconds. */
+const silentMillisMax = 30_000;
+
+/** A client that is not served has this long to ask and to read why, milliseconds. */
+const rejectedMillisMax = 2000;
+
+/** The most that Node reads from a socket at once, bytes. */
+const socketReadBytes = 64 * 1024;
+
+/** Largest message, bytes: etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
+const messageBytesDefault = 2 * 1024 * 1024;
+const additionalBytes = 512 * 1024;
+
+/** What the front works with. */
+export interface GrpcFrontDeps extends HostRules {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Creates the APIs for a replica. */
+  readonly apis: (backend: Backend) => readonly Api[];
+  readonly logins: LoginOptions;
+  readonly memory: ClientMemory;
+  /** @default there is no audit log */
+  readonly audit?: Audit | undefined;
+  /** @default calls are not counted */
+  readonly meters?: Meters;
+  /** Answers requests for pages that belong to no API. @returns false: it is none of them */
+  readonly pages?: (
+    request: IncomingMessage,
+    response: ServerResponse,
+    client: ClientPath,
+  ) => boolean;
+  /** etcd's limit for requests, if it raises that for messages. @default etcd's */
+  readonly requestBytesMax?: number;
+}
+
+/** The replica in use, and the APIs that use it. */
+interface Served extends Backend {
+  readonly apis: readonly Api[];
+  /** By path, such as `/etcdserverpb.KV/Range`. */
+  readonly methods: ReadonlyMap<string, Method>;
+}
+
+/** A connection of HTTP/2, as the front sees it. */
+export interface Http2Connection {
+  /** Called regularly. */
+  check?(nowMillis: number): void;
+  /** Sends GOAWAY, and closes it after what is queued. */
+  leave(): void;
+  destroy(): void;
+}
+
+/** Serves the calls of such a connection. */
+export interface CallServer {
+  readonly account: Account;
+  open(stream: Http2Stream): StreamListener;
+  /** Call it when the connection has closed. */
+  closed(): void;
+}
+
+/** The front end for gRPC and JSON. */
+export class GrpcFront implements Front {
+  readonly #deps: GrpcFrontDeps;
+  readonly #options: GrpcOptions;
+  readonly #gateway: JsonGatewayDeps;
+  readonly #connections = new Map<Http2Connection, GrpcCalls>();
+  /** Those with calls that have a time limit. Idle ones cost nothing at a tick. */
+  readonly #timed = new Set<GrpcCalls>();
+  #checkedAt = 0;
+  readonly #http: Server;
+  /** The HTTP/1.1 connections. */
+  readonly #sockets = new Map<Socket, Pick<Exchange, 'client' | 'account'>>();
+  #served: Served | null = null;
+  #timer: Timer | null = null;
+
+  constructor(deps: GrpcFrontDeps) {
+    this.#deps = deps;
+    const methodAt = (path: string): Method | undefined => this.#served?.methods.get(path);
+    const raised = (deps.requestBytesMax ?? 0) + additionalBytes;
+    const messageBytesMax = Math.max(messageBytesDefault, raised);
+    const leaderlessMillis = (): number | null =>
+      this.#served?.replica.leaderless()?.millis ?? null;
+    this.#options = { methodAt, leaderlessMillis, messageBytesMax, gunzip };
+    this.#gateway = {
+      apis: () => this.apis,
+      methodAt,
+      bodyBytesMax: 2 * messageBytesMax,
+      hostNames: deps.hostNames,
+      hostWhitelist: deps.hostWhitelist ?? [],
+    };
+    this.#http = createServer((request, response) => {
+      const connection = this.#sockets.get(request.socket);
+      const readAheadBytes = request.method === 'POST' ? socketReadBytes : 0;
+      if (connection) this.#answer({ request, response, ...connection }, readAheadBytes);
+    });
+  }
+
+  get clients(): number {
+    return this.#connections.size + this.#sockets.size;
+  }
+
+  /** Decides what the clients of this port may do; null: none is served now. */
+  get gate(): Gate | null {
+    return this.#served?.gate ?? null;
+  }
+
+  /** The APIs that are served now. */
+  get apis(): readonly Api[] {
+    return this.#served?.apis ?? [];
+  }
+
+  serve(replica: ReplicaApi): void {
+    const { clock, log, logins, audit } = this.#deps;
+    const session = new ServerSession(replica, clock);
+    const local = new LocalState(replica, session, clock);
+    const parts = { replica, clock, session, local };
+    const backend = { ...parts, gate: new Gate({ ...parts, log, audit }, logins) };
+    // Scripts that start etcd wait for these words.
+    local.start(() => log.info({}, 'ready to serve client requests'));
+    const apis = this.#deps.apis(backend);
+    const methods = new Map<string, Method>();
+    for (const [service, ofService] of apis.flatMap(({ services }) => Object.entries(services))) {
+      for (const [name, method] of Object.entries(ofService)) {
+        const type = typeOf(method);
+        const meter = this.#deps.meters?.method({ protocol: 'grpc', service, method: name, type });
+        methods.set(`/${service}/${name}`, meter === undefined ? method : { ...method, meter });
+      }
+    }
+    this.#served = { ...backend, apis, methods };
+  }
+
+  /** Clients resume their watches at another server. */
+  leave(): void {
+    for (const api of this.apis) api.leave?.();
+    this.#served?.session.stop();
+    this.#served?.local.stop();
+    this.#served?.gate.stop();
+    this.#served = null;
+    this.#timer?.cancel();
+    this.#timer = null;
+    for (const [connection, calls] of this.#connections) {
+      calls.leave();
+      connection.leave();
+    }
+    this.#connections.clear();
+    this.#timed.clear();
+    for (const socket of this.#sockets.keys()) socket.destroy();
+  }
+
+  usages(): readonly Usage[] {
+    return [this.#deps.memory.usage(), ...this.apis.flatMap((api) => api.usages?.() ?? [])];
+  }
+
+  /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
+  accept(socket: Socket, client: ClientPath): void {
+    socket.on('error', () => undefined);
+    const isServed = client.rejection === undefined;
+    const limitMillis = isServed ? silentMillisMax : rejectedMillisMax;
+    const late = this.#deps.clock.after(limitMillis, () => socket.destroy());
+    socket.once('close', () => late.cancel());
+    socket.once('data', (first) => {
+      if (isServed) late.cancel();
+      socket.pause();
+      socket.unshift(first);
+      if (this.#served === null) socket.destroy();
+      else if ('PRI '.startsWith(String(first.subarray(0, 4)))) this.#acceptHttp2(socket, client);
+      else this.#acceptHttp1(socket, client);
+    });
+    socket.resume();
+  }
+
+  /** Serves gRPC on a connection of any implementation of HTTP/2. */
+  acceptCalls(connection: Http2Connection, client: ClientPath): CallServer {
+    const account = this.#deps.memory.open(() => connection.destroy());
+    const calls = new GrpcCalls(this.#options, client, account);
+    this.#connections.set(connection, calls);
+    this.#tickLater();
+    return {
+      account,
+      open: (stream) => {
+        const listener = calls.open(stream);
+        if (calls.needsTicks) this.#timed.add(calls);
+        return listener;
+      },
+      closed: () => {
+        this.#connections.delete(connection);
+        calls.leave();
+        account.close();
+      },
+    };
+  }
+
+  #acceptHttp1(socket: Socket, client: ClientPath): void {
+    const account = this.#deps.memory.open(() => socket.destroy());
+    this.#sockets.set(socket, { client, account });
+    // Each open request listens for its end.
+    socket.setMaxListeners(0);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      account.close();
+    });
+    this.#http.emit('connection', socket);
+    // Otherwise Node's parser reads by itself, and floods of tiny reads are not seen.
+    socket.on('data', () => undefined);
+    socket.setTimeout(silentMillisMax);
+    socket.resume();
+  }
+
+  #acceptHttp2(socket: Socket, client: ClientPath): void {
+    const { clock, log } = this.#deps;
+    const session: Http2Session = new Http2Session(socket, {
+      clock,
+      log,
+      call: (stream) => server.open(stream),
+      request: (request, response) => {
+        const exchange = { request, response, client, account: server.account } as unknown;
+        this.#answer(
+          exchange as Exchange,
+          request.stream.endAfterHeaders ? 0 : session.windowBytes,
+        );
+      },
+    });
+    const server: CallServer = this.acceptCalls(session, client);
+    socket.setKeepAlive(true, keepAliveMillis);
+    socket.once('close', () => session.guard(server.closed));
+  }
+
+  /** Answers a request that is not gRPC. See `admit`. */
+  #answer(exchange: Exchange, readAheadBytes: number): void {
+    const { request, response, client, account } = exchange;
+    const { log, pages } = this.#deps;
+    const { gate } = this;
+    if (gate === null) return void response.destroy();
+    const sender = { client, token: request.headers.authorization };
+    if (!account.isAuthenticated && new Pass(gate, 'quorate.v1', sender).isLoggedIn) {
+      account.authenticate();
+    }
+    admit(exchange, readAheadBytes, () => {
+      if (pages?.(request, response, client)) return;
+      answerJson(exchange, this.#gateway).catch((error: Error) => {
+        // A client may leave before it has sent its whole request.
+        if (!request.socket.destroyed) {
+          log.error({ error: error.stack ?? error.message }, 'a request could not be answered');
+        }
+        response.destroy();
+      });
+    });
+  }
+
+  #tickLater(): void {
+    const { clock } = this.#deps;
+    if (this.#timer !== null || this.#connections.size === 0) return;
+    this.#timer = clock.after(tickMillis, () => {
+      this.#timer = null;
+      for (const calls of this.#timed) {
+        calls.tick(tickMillis);
+        if (!calls.needsTicks) this.#timed.delete(calls);
+      }
+      const now = clock.monotonicMillis();
+      if (now - this.#checkedAt >= checkMillis) {
+        this.#checkedAt = now;
+        for (const connection of this.#connections.keys()) connection.check?.(now);
+      }
+      this.#tickLater();
+    });
+  }
+}
+
+function typeOf(method: Method): MethodName['type'] {
+  if ('open' in method) return 'bidi_stream';
+  return method.sendsMany ? 'server_stream' : 'unary';
+}
+
+function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {
+  try {
+    return gunzipSync(bytes, { maxOutputLength });
+  } catch {
+    return null;
+  }
+}

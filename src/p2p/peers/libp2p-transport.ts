@@ -1,0 +1,546 @@
+/**
+ * The network of a server, on libp2p. It connects the libp2p node, the gate for inbound
+ * connections, the links to peers, the dialler and mDNS. Its only rule of its own is which
+ * connection belongs to which peer. The owner checks handshakes; peer-connection.ts passes no frame
+ * before.
+ *
+ * Invariant: the handlers are called from the event loop, never from within a call of the owner,
+ * and never after `stop`.
+ */
+
+import { Meters } from '../../base/meters.js';
+import '../patches/node-shim.js';
+import type { Socket } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
+import { peerIdFromString } from '@libp2p/peer-id';
+import type { Multiaddr } from '@multiformats/multiaddr';
+import type { Clock, Timer } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { Rng } from '../../base/rng.js';
+import type { Usage } from '../../base/usage.js';
+import { isLoopbackHost } from '../../encoding/addresses.js';
+import { ClientAcceptor } from '../../listener/connections/client-acceptor.js';
+import type { HttpHandler } from '../../listener/connections/http-access.js';
+import type { ZooKeeperService } from '../../listener/connections/zookeeper-access.js';
+import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addresses.js';
+import { dialFault } from '../../network/dial-error.js';
+import { hiddenListener, listenFault } from '../../network/listen-error.js';
+import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
+import { ownHostOf } from '../../network/socket-path.js';
+import type {
+  Channel,
+  GossipSent,
+  Handshake,
+  PeerId,
+  TransportHandlers,
+} from '../../network/transport.js';
+import { addressesBeyondHost } from '../../wire/client/remote-view.js';
+import { GossipCount } from '../discovery/gossip-count.js';
+import type { GossipTopic, GossipTopicInit } from '../discovery/gossip-topic.js';
+import type { LocalDiscovery } from '../discovery/mdns.js';
+import { InboundGate } from '../guards/inbound-gate.js';
+import { createServerNode, stopServerNode } from '../libp2p-node.js';
+import { corkConnection, socketOf } from '../patches/cork.js';
+import { peerIdOfKey } from '../peer-key.js';
+import { ChannelUsage, type MeasuredTransport } from '../streams/send-queues.js';
+import { TurnFlusher } from '../streams/stream-writer.js';
+import {
+  type CompleteOptions,
+  channelProtocols,
+  channels,
+  completeOptions,
+  type TransportOptions,
+  tickMillis,
+} from '../transport-options.js';
+import { Dialler } from './dialler.js';
+import { dialHappyEyeballs } from './happy-eyeballs.js';
+import { linkPath } from './link-path.js';
+import { OwnRun } from './own-run.js';
+import { PeerConnection, type PeerConnectionEvents } from './peer-connection.js';
+import { PeerLinks } from './peer-link.js';
+import { Probes } from './probes.js';
+
+/** Dependencies of the transport besides the network. */
+export interface TransportDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Seed of the jitter between dials. */
+  readonly seed: number;
+  /** Random id of this process, 16 hexadecimal digits. It shows others when two processes use one
+   * key. @default not sent */
+  readonly run?: string;
+  /** Serves connections that speak HTTP, on the same port. @default they are closed */
+  readonly http?: HttpHandler;
+  /** The same for ZooKeeper's protocol. @default they are closed */
+  readonly zooKeeper?: ZooKeeperService;
+  /** @default nobody reads the counts */
+  readonly meters?: Meters;
+  /** Whether authentication is on. @default it is off */
+  readonly hasUsers?: () => boolean;
+}
+
+/**
+ * Makes the network of a server; nothing is opened before `start`.
+ * @throws QuorateError DAMAGED if the private key is invalid.
+ */
+export function createTransport(options: TransportOptions, deps: TransportDeps): MeasuredTransport {
+  return new LibP2pTransport(completeOptions(options), deps);
+}
+
+class LibP2pTransport implements MeasuredTransport {
+  readonly self: PeerId;
+  readonly #options: CompleteOptions;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #meters: Meters;
+  readonly #flusher: TurnFlusher;
+  readonly #gate: InboundGate;
+  readonly #dialler: Dialler;
+  readonly #probes: Probes;
+  readonly #links: PeerLinks;
+  /** Peer connections by libp2p connection. */
+  readonly #connections = new Map<Connection, PeerConnection>();
+  /** Peer connections by their second libp2p connection. */
+  readonly #seconds = new Map<Connection, PeerConnection>();
+  readonly #acceptor: ClientAcceptor;
+  readonly #run: OwnRun;
+  #handlers: TransportHandlers | null = null;
+  #node: Libp2p | null = null;
+  #gossip: GossipTopic | null = null;
+  readonly #gossipCount = new GossipCount();
+  readonly #queues: ChannelUsage;
+  #addresses: OwnAddresses | null = null;
+  #ticker: Timer | null = null;
+  #tickedAtMillis = 0;
+  #stopping = false;
+  #isWarned = false;
+
+  constructor(options: CompleteOptions, deps: TransportDeps) {
+    this.self = peerIdOfKey(options.privateKey);
+    this.#options = options;
+    this.#queues = new ChannelUsage(options);
+    this.#clock = deps.clock;
+    this.#log = deps.log;
+    this.#meters = deps.meters ?? new Meters(deps.clock);
+    this.#flusher = new TurnFlusher(deps.clock);
+    this.#dialler = new Dialler({
+      clock: deps.clock,
+      rng: new Rng(deps.seed),
+      self: this.self,
+      redialMillisMin: options.redialMillisMin,
+      redialMillisMax: options.redialMillisMax,
+      isConnected: (peer) => (this.#links.find(peer)?.connections.length ?? 0) > 0,
+      isWhole: (peer) => {
+        const connections = this.#links.find(peer)?.connections ?? [];
+        return connections.length > 0 && !connections.some((one) => one.awaitsBulk);
+      },
+      dial: (peer, addresses) => this.#dial(peer, addresses),
+      failed: (peer, reason, nextMillis) =>
+        this.#log.debug({ peer, reason, nextMillis }, 'dial failed'),
+    });
+    this.#gate = new InboundGate(options, deps.log, this.#dialler);
+    this.#probes = new Probes({
+      dial: (targets, signal) => this.#dialHappyEyeballs(targets, null, signal),
+      adopt: (connection, address) => this.#adopt(connection, address),
+    });
+    this.#run = new OwnRun(deps.run ?? null);
+    this.#links = new PeerLinks({
+      self: this.self,
+      log: deps.log,
+      unkeptMillisMax: options.unkeptMillisMax,
+      linkUp: (peer) => this.#handlers?.linkUp(peer),
+      linkDown: (peer) => this.#handlers?.linkDown(peer),
+      // libp2p remembers every peer that ever connected.
+      forgotten: (peer) => this.#node?.peerStore.delete(peerIdFromString(peer)).catch(() => null),
+    });
+    this.#acceptor = new ClientAcceptor({
+      clock: deps.clock,
+      secret: options.secret,
+      socketsMax: options.socketsMax,
+      firstBytesMillisMax: options.firstBytesMillisMax,
+      handshakeMillisMax: options.handshakeMillisMax,
+      keyed: (socket) => this.#reachedBy(socket),
+      unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
+      http: deps.http,
+      hasUsers: deps.hasUsers,
+      zooKeeper: deps.zooKeeper,
+      certificates: options.certificates,
+    });
+  }
+
+  async start(handlers: TransportHandlers): Promise<void> {
+    if (this.#node !== null) throw new QuorateError('BAD_REQUEST', 'the transport is started');
+    this.#handlers = handlers;
+    const { host, port } = this.#options;
+    const hosts = await resolveHost(host);
+    const numericHost = hosts.find((each) => !isLoopbackHost(each)) ?? (hosts[0] as string);
+    const { gater, unknownPeerOn: unknownPeer } = this.#gate;
+    const parts = { acceptor: this.#acceptor, gater, unknownPeer, log: this.#log };
+    const services = { gossip: this.#gossipInit(), discovery: await this.#discovery() };
+    const node = await createServerNode(this.#options, numericHost, { ...parts, ...services });
+    this.#node = node;
+    node.addEventListener('connection:open', (event) => this.#onOpen(event.detail));
+    node.addEventListener('connection:close', (event) => this.#onClose(event.detail));
+    for (const channel of channels) {
+      const accept = (stream: Stream, connection: Connection): void =>
+        this.#onPeerStream(channel, stream, connection);
+      await node.handle(channelProtocols[channel], accept, { maxInboundStreams: 1 });
+    }
+    this.#gossip = node.services.gossip;
+    try {
+      await node.start();
+    } catch (error) {
+      this.#node = null;
+      throw listenFault(error, host, port);
+    }
+    const listening = node.getMultiaddrs().map(fromMultiaddr)[0] ?? '';
+    const actualPort = Number(listening.slice(listening.lastIndexOf(':') + 1));
+    this.#addresses = new OwnAddresses({
+      listener: { host: numericHost, port: actualPort },
+      advertise: this.#options.advertise,
+      interfaces: networkInterfaces,
+      routed: routedHosts,
+      monotonicMillis: () => this.#clock.monotonicMillis(),
+    });
+    await this.#addresses.findRoutes();
+    for (const address of this.#options.httpListen) await this.#acceptor.listen(address);
+    if (!isLoopbackHost(host) && isLoopbackHost(numericHost)) {
+      this.#warnIfHidden(`"${host}" means ${numericHost} on this machine`);
+    }
+    this.#tickedAtMillis = this.#clock.monotonicMillis();
+    this.#armTick();
+  }
+
+  addresses(): readonly string[] {
+    return this.#addresses?.list() ?? [];
+  }
+
+  reachedAt(addresses: readonly string[]): void {
+    if (this.#addresses?.reachedAt(addresses) === true) this.repeatHandshake();
+  }
+
+  keep(peer: PeerId, addresses: readonly string[]): void {
+    if (peer === this.self || this.#stopping) return;
+    this.#links.of(peer).setKeeps(true);
+    this.#dialler.keep(peer, addresses);
+  }
+
+  release(peer: PeerId): void {
+    this.#dialler.release(peer);
+    this.#links.find(peer)?.setKeeps(false);
+    this.#links.tidy(peer);
+  }
+
+  hangUp(peer: PeerId): void {
+    this.release(peer);
+    for (const connection of this.#links.find(peer)?.connections ?? []) {
+      connection.close('this server needs the link no more');
+    }
+  }
+
+  probe(address: string, signal: AbortSignal): Promise<{ peer: PeerId; handshake: Handshake }> {
+    return this.#probes.probe(address, signal);
+  }
+
+  async resolve(address: string): Promise<readonly string[]> {
+    const targets = await resolveAddresses([address]).catch(() => []);
+    return targets.flatMap((target) => fromMultiaddr(target) ?? []);
+  }
+
+  isLinked(peer: PeerId): boolean {
+    return (this.#links.find(peer)?.current ?? null) !== null;
+  }
+
+  roundTripMillis(peer: PeerId): number {
+    return this.#links.find(peer)?.current?.roundTripMillis ?? 0;
+  }
+
+  send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean {
+    const isTaken = this.#links.find(peer)?.current?.send(channel, frames) ?? false;
+    if (isTaken && channel === 'gossip') this.#gossipCount.add(frames);
+    if (isTaken) for (const { length } of frames) this.#meters.peerBytesSent += length;
+    return isTaken;
+  }
+
+  publish(bytes: Uint8Array): void {
+    if (!this.#stopping) this.#gossip?.publish(bytes);
+  }
+
+  gossipSent(): GossipSent {
+    return this.#gossipCount.sent;
+  }
+
+  usages(): readonly Usage[] {
+    const queues = this.#queues.of([...this.#connections.values()]);
+    return [...queues, ...this.#acceptor.usages(), ...this.#gate.usages()];
+  }
+
+  repeatHandshake(): void {
+    for (const connection of this.#connections.values()) connection.repeatHandshake();
+  }
+
+  async stop(): Promise<void> {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    this.#handlers = null;
+    this.#ticker?.cancel();
+    this.#dialler.stop();
+    const node = this.#node;
+    if (node === null) return;
+    await this.#drain();
+    this.#acceptor.close();
+    // The listener closes only after all connections that it accepted.
+    const late = this.#clock.after(this.#options.stopMillisMax, () => {
+      this.#acceptor.cut();
+    });
+    await Promise.all(
+      node.getConnections().map((connection) => {
+        // One signal each: Node prints a warning if a signal has more than ten listeners.
+        const signal = AbortSignal.timeout(this.#options.stopMillisMax);
+        return connection.close({ signal }).catch((error: Error) => connection.abort(error));
+      }),
+    );
+    await stopServerNode(node);
+    late.cancel();
+    // Connections to the further ports did not delay the listener.
+    this.#acceptor.cut();
+  }
+
+  /** Waits until every queue is empty, at most `stopMillisMax`. */
+  #drain(): Promise<void> {
+    const deadline = this.#clock.monotonicMillis() + this.#options.stopMillisMax;
+    return new Promise((resolve) => {
+      const look = (): void => {
+        const idle = [...this.#connections.values()].every((connection) => connection.isIdle);
+        if (idle || this.#clock.monotonicMillis() >= deadline) resolve();
+        else this.#clock.after(5, look);
+      };
+      // Frames of this turn are written first.
+      this.#clock.afterTurn(look);
+    });
+  }
+
+  async #dial(peer: PeerId, addresses: readonly string[]): Promise<void> {
+    try {
+      const targets = await resolveAddresses(addresses);
+      if (this.#stopping) return;
+      // After the names: a dead nameserver must not use up the time of the dial.
+      const signal = AbortSignal.timeout(this.#options.dialMillisMax);
+      const connection = await this.#dialHappyEyeballs(targets, peer, signal);
+      // The owner may have released the peer meanwhile.
+      if (this.#dialler.keeps(peer)) {
+        this.#adopt(connection, fromMultiaddr(connection.remoteAddr) ?? '');
+      } else if (!this.#connections.has(connection)) connection.abort(new Error('not needed'));
+    } catch (error) {
+      throw error instanceof QuorateError ? error : new Error(dialFault(error));
+    }
+  }
+
+  async #dialHappyEyeballs(
+    targets: readonly Multiaddr[],
+    peer: PeerId | null,
+    signal: AbortSignal,
+  ): Promise<Connection> {
+    const node = this.#node;
+    if (node === null) throw new Error('the transport is not started');
+    const unwanted = (connection: Connection): void => {
+      // Simultaneous dials of one address share a connection.
+      if (!this.#connections.has(connection)) connection.abort(new Error('it is not wanted'));
+    };
+    return dialHappyEyeballs(targets, peer, signal, { node, clock: this.#clock, unwanted });
+  }
+
+  /** Records that a connection is in use. */
+  #used(connection: Connection): void {
+    this.#gate.used(connection);
+    this.#reachedBy(socketOf(connection));
+  }
+
+  /** Records that this server was reached at the socket's local address. */
+  #reachedBy(socket: Socket | null): void {
+    const host = ownHostOf(socket);
+    if (host !== null) this.#addresses?.used(host);
+  }
+
+  /** Finds or makes the peer connection of a libp2p connection. */
+  #adopt(connection: Connection, remoteAddress: string): PeerConnection | null {
+    const known = this.#connections.get(connection) ?? this.#seconds.get(connection);
+    if (known !== undefined) return known;
+    if (this.#stopping || connection.status !== 'open') return null;
+    this.#used(connection);
+    // `direction` decides: a dial may return a connection that the other side has just opened.
+    const dialledByUs = connection.direction === 'outbound';
+    const origin = { dialledByUs, remoteAddress };
+    const peer = connection.remotePeer.toString();
+    const deps = {
+      clock: this.#clock,
+      options: this.#options,
+      flusher: this.#flusher,
+      events: this.#events(connection),
+      dialAgain: () => this.#dialAgain(connection),
+    };
+    const made = new PeerConnection(connection, origin, deps);
+    this.#connections.set(connection, made);
+    this.#links.of(peer).add(made);
+    this.#log.debug({ peer, remoteAddress, dialledByUs }, 'connection opened');
+    return made;
+  }
+
+  /** Opens another connection to the same address. */
+  async #dialAgain(first: Connection): Promise<Connection> {
+    const node = this.#node;
+    if (node === null || this.#stopping) throw new Error('the transport is stopping');
+    const signal = AbortSignal.timeout(this.#options.dialMillisMax);
+    const connection = await node.dial(first.remoteAddr, { signal, force: true });
+    // libp2p merges dials: this may be a connection that another caller asked for.
+    const isTaken = this.#connections.has(connection) || this.#seconds.has(connection);
+    if (isTaken) throw new Error('it belongs to another link');
+    const owner = this.#connections.get(first);
+    if (owner === undefined || !connection.remotePeer.equals(first.remotePeer)) {
+      connection.abort(new Error('it is not wanted'));
+      throw new Error('the first connection ended, or another server answered');
+    }
+    // Claim it before another caller of the same dial does.
+    this.#seconds.set(connection, owner);
+    return connection;
+  }
+
+  #events(libp2pConnection: Connection): PeerConnectionEvents {
+    const path = linkPath(libp2pConnection);
+    const peer = libp2pConnection.remotePeer.toString();
+    return {
+      handshake: () =>
+        this.#run.peerHandshake((this.#handlers as TransportHandlers).handshake(peer, path)),
+      arrived: (connection) => this.#links.of(connection.peer).clones.arrived(connection),
+      handshakeDone: (_connection, handshake) => {
+        if (this.#handlers === null) return 'the server is stopping';
+        return this.#handlers.handshakeDone(peer, handshake, path);
+      },
+      up: (connection) => {
+        if (this.#run.linked()) this.#reportHeard();
+        if (!path.isOnThisHost) this.#warnIfHidden('it talks to servers on other machines');
+        this.#dialler.linked(connection.peer);
+        this.#links.of(connection.peer).up(connection);
+        this.#probes.settled(connection, null);
+        this.#gossip?.opened(libp2pConnection);
+      },
+      refused: (connection, reason) => {
+        const { dialledByUs, remoteAddress } = connection.origin;
+        const address = dialledByUs ? remoteAddress : null;
+        this.#handlers?.refused(connection.peer, address, reason);
+      },
+      answered: (connection, question) =>
+        this.#links.of(connection.peer).clones.answered(connection, question),
+      cloned: (connection, notice) => this.#handlers?.cloned(connection.peer, notice),
+      frames: (connection, channel, frames) => {
+        for (const { length } of frames) this.#meters.peerBytesReceived += length;
+        this.#handlers?.frames(connection.peer, channel, frames);
+      },
+      joined: (connection, second) => {
+        this.#seconds.set(second, connection);
+        this.#gate.used(second);
+      },
+      changed: (connection) => this.#links.of(connection.peer).choose(),
+      ended: (connection, reason) => this.#onEnded(libp2pConnection, connection, reason),
+    };
+  }
+
+  /** Warns once if only this machine can reach this server.
+   * @param why this is probably unintended */
+  #warnIfHidden(why: string): void {
+    const [address = ''] = this.addresses();
+    if (this.#isWarned || addressesBeyondHost(this.addresses()).length > 0) return;
+    this.#isWarned = true;
+    this.#log.warn({ address }, hiddenListener(address, why));
+  }
+
+  /** Repeats the handshake on connections that are not up yet. It now says that this process has
+   * had a link, so it may have voted or acknowledged entries (own-run.ts). */
+  #reportHeard(): void {
+    for (const connection of this.#connections.values()) {
+      if (!connection.isUp) connection.repeatHandshake();
+    }
+  }
+
+  #onEnded(libp2pConnection: Connection, connection: PeerConnection, reason: string): void {
+    const { peer } = connection;
+    this.#connections.delete(libp2pConnection);
+    this.#gossip?.ended(libp2pConnection);
+    this.#queues.gone(connection.writers);
+    this.#log.debug({ peer, reason }, 'connection ended');
+    this.#probes.settled(connection, reason);
+    this.#links.find(peer)?.remove(connection);
+    this.#links.tidy(peer);
+    this.#dialler.lost(peer);
+  }
+
+  #onOpen(connection: Connection): void {
+    this.#gate.opened(connection);
+    if (this.#options.cork) corkConnection(connection);
+  }
+
+  #onClose(connection: Connection): void {
+    this.#gate.closed(connection);
+    this.#seconds.delete(connection);
+    const node = this.#node;
+    const peer = connection.remotePeer;
+    if (node === null || this.#links.find(peer.toString()) !== undefined) return;
+    // Otherwise libp2p would remember the peer for ever.
+    node.peerStore.delete(peer).catch(() => undefined);
+  }
+
+  #onPeerStream(channel: Channel, stream: Stream, connection: Connection): void {
+    const remoteAddress = fromMultiaddr(connection.remoteAddr) ?? '';
+    const adopted =
+      channel === 'control'
+        ? this.#adopt(connection, remoteAddress)
+        : (this.#connections.get(connection) ?? this.#firstOf(connection));
+    if (adopted == null) stream.abort(new Error('there was no handshake on this connection'));
+    else adopted.accept(channel, stream, connection);
+  }
+
+  /** The peer connection to which a second connection may belong; it checks that itself. */
+  #firstOf(second: Connection): PeerConnection | undefined {
+    const links = this.#links.find(second.remotePeer.toString());
+    return this.#seconds.get(second) ?? links?.connections.findLast((one) => one.awaitsBulk);
+  }
+
+  #gossipInit(): GossipTopicInit {
+    return {
+      options: this.#options,
+      isUp: (connection) => this.#connections.get(connection)?.isUp ?? null,
+      published: (bytes) => this.#handlers?.published(bytes),
+      clock: this.#clock,
+      count: this.#gossipCount,
+    };
+  }
+
+  async #discovery(): Promise<LocalDiscovery | null> {
+    if (!this.#options.mdns) return null;
+    // Loaded on demand: a server without mDNS neither loads its code nor opens its socket.
+    const { localDiscovery } = await import('../discovery/mdns.js');
+    return localDiscovery({
+      options: this.#options,
+      clock: this.#clock,
+      log: this.#log,
+      self: this.self,
+      addresses: () => this.#addresses?.found() ?? [],
+      discovered: (peer, addresses) => this.#handlers?.discovered(peer, addresses),
+    });
+  }
+
+  #armTick(): void {
+    this.#ticker = this.#clock.after(tickMillis, () => {
+      const now = this.#clock.monotonicMillis();
+      // A longer gap was a pause of this process, not silence of others.
+      const elapsedMillis = Math.min(now - this.#tickedAtMillis, 2 * tickMillis);
+      this.#tickedAtMillis = now;
+      this.#links.tick(elapsedMillis);
+      this.#gate.tick(elapsedMillis);
+      this.#gossip?.tick(elapsedMillis);
+      this.#armTick();
+    });
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * Removes addresses that must not be sent to another machine. A loopback address leads its reader
+ * to the reader's own machine, where another cluster may answer. So it is sent only over
+ * connections within the machine.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Addressed } from '../../encoding/address-list.js';
+import { hostOf, isLoopbackHost } from '../../encoding/addresses.js';
+import type { ControlMessage } from '../peer/peer-messages.js';
+import type { ClusterStatus } from './client-messages.js';
+
+/** Addresses that mean the same on another machine. */
+export function addressesBeyondHost(addresses: readonly string[]): readonly string[] {
+  return addresses.filter((address) => !isLoopbackHost(hostOf(address)));
+}
+
+/** An error for another machine. */
+export function errorBeyondHost(error: ErrorInfo): ErrorInfo {
+  const { leader } = error;
+  return leader === undefined ? error : { ...error, leader: beyondHost(leader) };
+}
+
+/** A message on the channel `control`, from or for a server on another machine. */
+export function controlBeyondHost(message: ControlMessage): ControlMessage {
+  switch (message.type) {
+    case 'joined':
+    case 'peers':
+      return { ...message, peers: message.peers.map(beyondHost) };
+    case 'sighting':
+      return { ...message, sees: message.sees.map(beyondHost) };
+    case 'refused':
+      return { ...message, error: errorBeyondHost(message.error) };
+    default:
+      return message;
+  }
+}
+
+/** A status for a client on another machine. */
+export function statusBeyondHost(status: ClusterStatus): ClusterStatus {
+  const members = status.members.map(beyondHost);
+  return { ...status, members, otherClusters: status.otherClusters.map(beyondHost) };
+}
+
+function beyondHost<T extends Addressed>(value: T): T {
+  return { ...value, addresses: addressesBeyondHost(value.addresses) };
+}
